@@ -62,7 +62,7 @@ def _find_skipped(vault: Vault, departed_keys: Iterable[ObservedKey]) -> frozens
     keys_by_item = {}
     for key in departed_keys:
         for item in declared_owners.read(key.host, [key.declared], None):
-            if not item.has_services:
+            if not (item.has_services or item.is_server):
                 keys_by_item[item] = key
     departed = declared_owners.find_departed(vault, list(keys_by_item))
     skipped = [key for item, key in keys_by_item.items() if item in departed or not key.declared.get("key_owner")]

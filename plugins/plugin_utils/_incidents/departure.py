@@ -4,7 +4,8 @@
 
 """Record that a key owner has left, and track the revocation of their certificates. No host is contacted.
 
-1. Nothing changes for a name that may be mistyped, or while a service or a CA depends on a key of the owner.
+1. Nothing changes for a name that may be mistyped, or while a declared service or CA depends on a key of the owner.
+   The certificates of other servers are spared and named, and their keys can pass to another owner.
 2. The departure is recorded before any revocation, because a rotation would otherwise replace a revoked certificate.
 3. The revocations that the issuers have confirmed are recorded, and the other certificates are returned. Until
    none is left, the status shows the departure as unfinished.
@@ -44,6 +45,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 _ACTION = "departure"
 _PASSED_ON = "Now another owner's; rotate any key that the person could have copied"
+_SPARED = "NOT revoked, because a server may depend on it"
+_SPARED_STEP = (
+    "Decide on each spared key of a server, which is no longer renewed. To keep it, give its item another key_owner "
+    "and run provision. To revoke its certificate, give it an item with state: absent and repeat this command."
+)
 _STILL_ON_HOSTS = "May still be on hosts; give each an item with state: absent, and run provision"
 
 
@@ -75,7 +81,8 @@ class Departure:
         has_left = bool(departures.find_owners(self.vault, [self.owner]))
         if not has_left:  # 1
             self._require_person(known, selected, hosts)
-            self._require_no_dependents(known, selected, items, hosts)
+            self._require_no_dependents(known, selected, items)
+        spared = self._spare_servers(known, selected, items, hosts)
         revoked = revocations.group_by_status(
             self.vault, selected.certificates, self.options["revoked"], self.options["revoked_by_hand"]
         )
@@ -89,15 +96,19 @@ class Departure:
             revocations.record(self.vault, selected.certificates, revoked)
 
         once_owned = {key_id for key_id, owners in known.past_owners.items() if self.owner in owners}
+        once_owned -= spared.keys()
         copies = remaining_copies.find(self.vault, known, once_owned | selected.key_ids, set(hosts))
         own_copies = [copy for copy in copies if copy.key_id in selected.key_ids]
         passed_copies = [copy for copy in copies if copy.key_id not in selected.key_ids]
         sections = self._list_sections(known, selected, items, revoked, copies)
         sections += [
+            (_SPARED, sorted(spared.values())),
             (_PASSED_ON, _describe_keys(known, copies, once_owned - selected.key_ids)),
             (_STILL_ON_HOSTS, [copy.describe() for copy in own_copies]),
         ]
         manual_steps = self._list_manual_steps(own_copies, passed_copies)
+        if spared:
+            manual_steps.append(_SPARED_STEP)
         return Outcome(not has_left or bool(revoked.newly_revoked), sections, revoked, manual_steps)
 
     def cancel(self) -> Outcome:
@@ -132,25 +143,17 @@ class Departure:
             remedy = offer("Give the person's key_owner or full email address", "correct")
             raise OptionError(f"departed_owner: {problem}{hint}. {remedy}")
 
-    def _require_no_dependents(
-        self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem], hosts: Collection[str]
-    ) -> None:
-        """Raise OptionError if the departure would end the key of a service or of a declared CA."""
+    def _require_no_dependents(self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem]) -> None:
+        """Raise OptionError if the departure would end the key of a declared service or CA."""
         ending = {certificate.key_id for certificate in selected.certificates} - selected.still_certified
         of_cas = {certificate.key_id for certificate in selected.certificates if certificate.description["ca"]}
-        of_servers = set()
-        for certificate in selected.certificates:
-            if certified_names.read_certificate(certificate.der).is_server:
-                of_servers.add(certificate.key_id)
-
-        blocking = self._list_undeclared_services(ending, of_servers, items, hosts)
+        blocking = []
         for item in items:
             if item.is_absent:
                 continue
             current = known.list_keys_of(item)[-1:]
             ends = self.owner in item.people or not ending.isdisjoint(current)
-            is_served = item.has_services or not of_servers.isdisjoint(current)
-            if (ends and is_served) or not of_cas.isdisjoint(current):
+            if (ends and item.has_services) or not of_cas.isdisjoint(current):
                 blocking.append(f"{item.host}:{item.location}")
         if blocking:
             remedy = (
@@ -162,22 +165,52 @@ class Departure:
                 f"{escape_controls(', '.join(blocking))}. {offer(remedy, 'correct')}"
             )
 
-    def _list_undeclared_services(
-        self, ending: Collection[str], of_servers: Collection[str], items: Sequence[OwnedItem], hosts: Collection[str]
-    ) -> list[str]:
-        """Return the locations of services' keys that would end, and whose items may be in the user's own plays."""
-        declared: dict[str, list[str]] = {}
-        for item in items:
-            declared.setdefault(item.host, []).append(item.location)
+    def _spare_servers(
+        self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem], hosts: Collection[str]
+    ) -> dict[str, str]:
+        """Take the certificates that a server may present out of ``selected``. Return a line for each key, by its ID.
 
-        found = []
+        A certificate that identifies the person is never spared, nor is a key that an earlier call has ended.
+        """
+        in_use, with_services = self._find_keys_in_use(known, items, hosts)
+        ended = departures.find_keys(self.vault, selected.key_ids)
+        spared: dict[str, str] = {}
+        for certificate in list(selected.certificates):
+            key_id = certificate.key_id
+            if key_id not in in_use or key_id in ended:
+                continue
+            names = certified_names.read_certificate(certificate.der)
+            is_personal = self.owner in names.list_people("")
+            if names.is_server or (key_id in with_services and not is_personal):
+                selected.certificates.remove(certificate)
+                selected.key_ids.discard(key_id)
+                spared[key_id] = f"{spared.get(key_id, in_use[key_id])}; {certificate.summary}"
+        return spared
+
+    def _find_keys_in_use(
+        self, known: KnownKeys, items: Sequence[OwnedItem], hosts: Collection[str]
+    ) -> tuple[dict[str, str], set[str]]:
+        """Return the host and location of each key in use by its ID, and the IDs of those that have services.
+
+        The keys that runs have observed count too, because their items may be in the user's own plays.
+        """
+        in_use = {}
+        absent: dict[str, list[str]] = {}
+        for item in items:
+            if item.is_absent:
+                absent.setdefault(item.host, []).append(item.location)
+            elif key_ids := known.list_keys_of(item):
+                in_use[key_ids[-1]] = f"{item.host}:{item.location}"
+
+        with_services = set()
         for host, keys in observed_keys.read_all(self.vault, hosts).items():
             for location, observed in keys.items():
-                key_id = observed.certificate.key_id if observed.certificate else ""
-                is_served = observed.has_services or key_id in of_servers
-                if key_id in ending and is_served and not spellings.choose(location, declared.get(host, [])):
-                    found.append(f"{host}:{location} (not in the inventory)")
-        return sorted(found)
+                if observed.certificate is None or spellings.choose(location, absent.get(host, [])):
+                    continue
+                in_use[observed.certificate.key_id] = f"{host}:{location}"
+                if observed.has_services:
+                    with_services.add(observed.certificate.key_id)
+        return in_use, with_services
 
     def _list_manual_steps(self, own_copies: Sequence[Copy], passed_copies: Sequence[Copy]) -> list[str]:
         """Return what the operator must do about the keys which outlast the departure on hosts."""

@@ -33,8 +33,9 @@ class OwnedItem:
     Attributes:
         people: The normalized names whose departure ends the key: its owner, and those whom its CSR identifies.
         is_certified: Whether it has or requests a certificate.
-        has_services: Whether it names services that use the key, or requests a server's certificate for a person's key.
-            The user's own tasks or handlers may notify that server.
+        has_services: Whether it names services that use the key.
+        is_server: Whether it requests a server's certificate for a person's key. The user's own tasks or handlers may
+            notify that server.
     """
 
     host: str
@@ -43,6 +44,7 @@ class OwnedItem:
     people: frozenset[str] = frozenset()
     is_certified: bool = False
     has_services: bool = False
+    is_server: bool = False
     is_absent: bool = False
 
 
@@ -61,8 +63,9 @@ def read(host: str, items: Iterable[object], default_owner: object) -> list[Owne
         if owner != host:
             people.add(departures.normalize(owner))
         is_certified = any(item.get(name) for name in _CERTIFICATE_OPTIONS)
-        has_services = names.is_server or any(item.get(name) for name in _SERVICE_OPTIONS)
-        owned.append(OwnedItem(host, str(item.get("key")), owner, frozenset(people), is_certified, has_services))
+        has_services = any(item.get(name) for name in _SERVICE_OPTIONS)
+        location = str(item.get("key"))
+        owned.append(OwnedItem(host, location, owner, frozenset(people), is_certified, has_services, names.is_server))
     return owned
 
 
@@ -97,7 +100,10 @@ def find_departed(vault: Vault | None, items: Sequence[OwnedItem]) -> dict[Owned
 def explain_departure(item: OwnedItem, person: str) -> str:
     """Return the message for an item that gets no key and no certificate."""
     problem = escape_controls(f"{item.host}: {item.location} is skipped, because {person} has left")
-    return f"{problem}. {offer_removal(item.location)}"
+    message = f"{problem}. {offer_removal(item.location)}"
+    if item.is_server:
+        message += f". To keep its server in use, {offer('give the item another key_owner', 'correct')} instead"
+    return message
 
 
 def offer_removal(location: str) -> str:

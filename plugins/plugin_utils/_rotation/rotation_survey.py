@@ -15,9 +15,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RotationRefused,
     VaultForbidden,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export_info, key_services
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import CERTIFICATES
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import Inspection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
@@ -30,7 +32,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_pla
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, managed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
+    host_states,
+    managed_keys,
+    reported_revocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
 _ServiceInspection = Inspection[key_services.UpdateReply, key_services.Row]
@@ -86,16 +92,36 @@ def survey(state: RotationState, peers: Peers) -> None:
 
 
 def _stop_departed(state: RotationState) -> None:
-    """Stop the keys of owners who have left. That is a failure if a key was named or stolen, or has services."""
+    """Stop the keys of owners who have left.
+
+    That is a failure if a key was named or stolen, has services, or is a server's and needs a new certificate.
+    """
     open_keys = set(state.list_open())
     items = [item for item in state.items.owned if item.location in open_keys]
     for item, person in declared_owners.find_departed(state.host.vault, items).items():
         message = declared_owners.explain_departure(item, person)
-        if state.params["only"] or state.criteria.compromised or item.has_services:
+        is_needed = item.has_services or (item.is_server and _needs_certificate(state, item.location))
+        if state.params["only"] or state.criteria.compromised or is_needed:
             state.progress.fail(item.location, OwnerRefused(message))
         else:
             state.warnings.append(message)
         _exclude(state, item.location)
+
+
+def _needs_certificate(state: RotationState, key: str) -> bool:
+    """Return whether the certificate with which a run last saw a key is due or revoked."""
+    vault = state.host.vault
+    if vault is None:
+        return False
+    keys = observed_keys.read_all(vault, [state.host.name])[state.host.name]
+    observed_keys.respell(keys, [key])
+    certificate = keys[key].certificate if key in keys else None
+    if certificate is None:
+        return False
+    start = times.parse(certificate.not_before)
+    end = times.parse(certificate.not_after)
+    is_due = due_dates.compute_due_time(start, end, state.criteria.ahead) <= state.criteria.now
+    return is_due or bool(reported_revocations.find(vault, [certificate.digest]))
 
 
 def _look_after_issuers(state: RotationState, peers: Peers) -> None:

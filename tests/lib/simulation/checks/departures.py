@@ -8,11 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from cryptography import x509
+
 from simulation.checks.transition import Transition, require
 
 
 def check_departure(step: Transition) -> Iterator[str]:
-    """Require that a departure revokes each known certificate of the person, and no other."""
+    """Require that a departure revokes each known certificate of the person but a server's, and no other."""
     owner = step.run.variables.get("keyops_departed_owner", "").lower()
     if not owner or step.run.variables.get("keyops_returned") or not step.is_success_of("compromise"):
         return
@@ -20,7 +22,9 @@ def check_departure(step: Transition) -> Iterator[str]:
     for key_id, key_owner in told.owners.items():
         key = step.ledger.keys[key_id]
         for serial in told.certificates.intersection(key.certificates):
-            if key_owner == owner and key.certificates[serial].not_valid_after_utc > step.world.clock.now():
+            if key_owner == owner and _is_for_server(key.certificates[serial]) and _is_installed(step, serial):
+                require(not was_revoked_by_run(step, serial), "4: departure", f"it has revoked the server's {key.name}")
+            elif key_owner == owner and key.certificates[serial].not_valid_after_utc > step.world.clock.now():
                 require(serial in step.after.revoked, "4: departure", f"a certificate of {key.name} is still valid")
                 yield "4: a former employee's certificate is revoked"
             elif (
@@ -29,6 +33,23 @@ def check_departure(step: Transition) -> Iterator[str]:
                 require(
                     not was_revoked_by_run(step, serial), "4: departure", f"it has revoked {key.name} of {key_owner}"
                 )
+
+
+def _is_for_server(certificate: x509.Certificate) -> bool:
+    extensions = {type(extension.value): extension.value for extension in certificate.extensions}
+    if x509.ExtendedKeyUsage in extensions:
+        return x509.OID_SERVER_AUTH in extensions[x509.ExtendedKeyUsage]
+    return any(isinstance(name, x509.DNSName) for name in extensions.get(x509.SubjectAlternativeName, ()))
+
+
+def _is_installed(step: Transition, serial: int) -> bool:
+    """Return whether a certificate is in a host's file NAME.pem, unless the item of that name is absent."""
+    for host in step.world.hosts:
+        absent = host.items.keys() - host.list_present_items().keys()
+        paths = [path for path in host.keys_dir.glob("*.pem") if path.stem not in absent]
+        if any(serial in step.ledger.list_serials(step.before, str(path)) for path in paths):
+            return True
+    return False
 
 
 def was_revoked_by_run(step: Transition, serial: int) -> bool:

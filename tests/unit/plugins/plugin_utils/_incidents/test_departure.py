@@ -441,13 +441,14 @@ def test_the_report_gives_present_locations_and_leaves_the_removal_to_do(station
 )
 def test_a_servers_certificate_is_revoked_only_if_its_item_is_absent(station, names):
     item = station.add("server", "authentication", names, key_owner=ALICE)
+    personal = station.add("sign", key_owner=ALICE)
     station.run("provision")
-    serials = read_serials(item)
+    serials = read_serials(item, personal)
 
-    assert "server.key" in station.leave(succeeds=False).message
+    assert "server.key; " in station.leave().screen.partition("NOT revoked, because a server")[2]
     del station.host.items["server"]
-    assert "server.key (not in the inventory)" in station.leave(succeeds=False).message
-    assert not station.revoked
+    assert "server.key; " in station.leave().screen.partition("NOT revoked, because a server")[2]
+    assert station.revoked == read_serials(personal)
 
     station.host.items["server"] = {**item, "state": "absent"}
     station.leave()
@@ -455,13 +456,19 @@ def test_a_servers_certificate_is_revoked_only_if_its_item_is_absent(station, na
 
 
 @pytest.mark.system
-def test_a_workstations_client_certificate_ends_but_rotate_does_not_skip_a_server(station):
+def test_a_workstations_client_certificate_ends_and_rotate_fails_only_for_a_due_server(station):
     names = {"subject_alt_name": ["DNS:pc1.example.com"], "extended_key_usage": ["clientAuth"]}
     client = station.add("vpn", "authentication", names, key_owner=ALICE)
-    server = station.add("server", "authentication", {"extended_key_usage": ["serverAuth"]})
+    server = station.add("server", "authentication", {"extended_key_usage": ["serverAuth"]}, key_owner=ALICE)
     station.run("provision")
     station.leave()
     assert station.revoked == read_serials(client)
 
-    server["key_owner"] = ALICE
-    assert "server.key is skipped" in station.run("rotate", succeeds=False).message
+    assert "server.key is skipped" in station.run("rotate").output
+
+    old = read_certificate(server)
+    station.world.clock.advance(days=80)
+    assert "another key_owner" in station.run("rotate", succeeds=False).message
+    server["key_owner"] = BOB
+    station.run("rotate")
+    assert read_certificate(server) != old
