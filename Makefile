@@ -20,7 +20,7 @@ newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The stages of each tier, the longest first. The GitHub workflow names all of them too.
 quick_stages := unit-quick static molecule-default
 system_stages := integration-system unit-system leak-hunt molecule-hsm molecule-luks-and-age ansible-lint unit-host story static-system
-full_stages := integration-full unit-full unit-host-full molecule-fleet molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate sanity galaxy-importer docs
+full_stages := released-plays integration-full unit-full unit-host-full molecule-fleet molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate sanity galaxy-importer docs
 # For stages that run side by side, once their environments exist.
 installed := -o collection -o setup -o agent -o newest-environment
 run_stages := $(run) python -m harness.stages --make "$(MAKE) $(installed)"
@@ -50,7 +50,7 @@ test-system: components ## Run the slower tests and those with real components; 
 
 .PHONY: test-all
 test-all: export KEYOPS_TEST_ALL := true
-test-all: components ## Run both, and whole matrices, random histories, sanity, Galaxy's importer and the site; requires root (over an hour)
+test-all: components ## Run both, and whole matrices, the last release's plays, random histories, sanity, Galaxy's importer and the site; requires root (over an hour)
 	@$(run_stages) --jobs 3 $(quick_stages) $(system_stages) $(full_stages)
 
 .PHONY: collection
@@ -156,6 +156,10 @@ released-demos: setup ## Run each release's own demo against this checkout
 		folder=$(build)/released/$$(basename $$archive .tar.xz); printf '\n== %s ==\n' $$archive; \
 		rm -rf $$folder; mkdir -p $$folder; tar -xf $$archive -C $$folder --no-same-permissions; $(run) $$folder/demo/run; \
 	done
+
+.PHONY: released-plays
+released-plays: setup agent fleet-tree ## Run the last release's own scenarios and plays against this checkout (root; RELEASE=commit, ONLY="hsm test_limit")
+	@$(run) $(needs) $@ $(fleet) -- tests/tools/stage $@ python -m harness.released_plays $(addprefix --release=,$(RELEASE)) $(ONLY)
 
 .PHONY: tutorial
 tutorial: dist ## Follow the tutorial outside the checkout, from the built files and from a Git URL, with packages from PyPI
@@ -375,5 +379,5 @@ bench: setup agent ## Measure against a loop of one-key modules over the same SS
 
 .PHONY: clean
 clean: ## Stop the fleet and remove .build/
-	@if [ -d $(build)/fleet ]; then tests/fleet/down --all; fi
+	@for tree in . $(build)/plays/*; do if [ -d $$tree/$(build)/fleet ]; then $$tree/tests/fleet/down --all; fi; done
 	@rm -rf --one-file-system $(build)

@@ -27,6 +27,7 @@ jobs:
           - unit-full unit-host-full
           - molecule-fleet molecule-estate molecule-data-recovery
           - molecule-ten-years molecule-local
+          - released-plays
           - simulate
           - sanity lint
           - dist galaxy-importer docs

@@ -27,6 +27,7 @@ jobs:
         run: apt-get update && apt-get install --yes --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0  # released-plays reads the last release from the history
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3
         with:
@@ -49,5 +50,6 @@ jobs:
             .build/dist
             .build/docs/html
             .build/failed
+            .build/plays/*/.build/failed
           include-hidden-files: true
           if-no-files-found: ignore

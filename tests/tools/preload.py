@@ -119,7 +119,10 @@ def pack(folder: Path) -> None:
     (folder / "ansible").mkdir()
     (folder / "ansible/__init__.py").write_text(f"__version__ = {release.__version__!r}\n")
     (folder / "ansible/module_utils").symlink_to(Path(release.__file__).parent / "module_utils")
-    (folder / "ansible_collections").symlink_to(Path(os.environ["ANSIBLE_COLLECTIONS_PATH"], "ansible_collections"))
+    # Like Ansible, take nothing from the namespace's directory (tests/lib/harness/release_tree.py relies on that).
+    collection = Path("ansible_collections/keyops/lifecycle")
+    (folder / collection.parent).mkdir(parents=True)
+    (folder / collection).symlink_to(os.environ["ANSIBLE_COLLECTIONS_PATH"] / collection)
 
 
 def serve(folder: Path, arguments: list[str]) -> int:
