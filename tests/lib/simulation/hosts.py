@@ -33,6 +33,8 @@ RESTARTED_SERVICES = {service for service, action in _ALL_SERVICES.values() if a
 SERVED_TOKEN_KEYS = TOKEN_TLS_KEY, TOKEN_DECRYPTION_KEY = tuple(_TOKEN_SERVICES)
 #: The key of a CA that another program runs. It has no certificate and no service here.
 TOKEN_CA_KEY = "hsm-ca"
+#: A self-signed root in a file, which certifies none of the fleet's keys.
+ROOT_KEY = "root"
 TOKEN_KEYS = (*SERVED_TOKEN_KEYS, TOKEN_CA_KEY)
 DECRYPTION_KEYS = ("mail", "backup", "alice", TOKEN_DECRYPTION_KEY)
 #: The keys that an operator can add to the inventory.
@@ -191,6 +193,9 @@ class Host:
         set_algorithm(item, self.is_post_quantum and name != "smime")
         if name == "sops":
             item = {"key": item["key"], "usage": "key_agreement", "format": "age"}
+        elif name == ROOT_KEY:
+            item.update(usage="certificate_signing", purpose="ca", names=["Lab Root"], issuer="self_signed")
+            del item["request"]
         elif name == "mail":
             item["passphrase"] = services.PASSPHRASE
         elif name in ("backup", "alice"):

@@ -16,7 +16,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
 from simulation import age_format, locations, pki, services
-from simulation.hosts import Host
+from simulation.hosts import Host, is_for_decryption
 from simulation.token_reader import TokenObject
 from simulation.tokens import Token
 from simulation.vault_reader import VaultContents
@@ -40,6 +40,10 @@ class Key:
         original_id: The ID of the Ed25519 key from which the key was converted, or None.
         disk_key: The LUKS recovery key that the key carries, or None.
         is_from_token: Whether the key has ever been on a token.
+        is_generated: Whether the key has first appeared during a run.
+        was_in_use: Whether it was ever at an item's own location, or at a predecessor's.
+        signs: Whether a copy or an item of the key has ever shown that it signs.
+        is_ca: Whether it has ever belonged to the item of a CA.
     """
 
     name: str
@@ -53,6 +57,10 @@ class Key:
     original_id: str | None = None
     disk_key: bytes | None = field(default=None, repr=False)
     is_from_token: bool = False
+    is_generated: bool = False
+    was_in_use: bool = False
+    signs: bool = False
+    is_ca: bool = False
 
 
 @dataclass(frozen=True)
@@ -70,6 +78,11 @@ class Copy:
     path: str
     shows_signing: bool
     has_signing_certificate: bool
+
+    @property
+    def store(self) -> Token | Path:
+        """The token or disk that has the copy."""
+        return self.host.token if locations.is_on_token(self.path) else self.host.disk
 
 
 @dataclass
@@ -118,6 +131,7 @@ class State:
         revoked: The serial numbers on the CA's CRL.
         ever_revoked: Those that were on it at any time until then.
         issued: The serial numbers of all certificates that were seen until then.
+        has_issuer_key: Whether the key of the fleet's CA is in its file or on its token.
     """
 
     vault: VaultContents
@@ -129,6 +143,7 @@ class State:
     issued: set[int]
     token_objects: dict[Host, list[TokenObject]]
     deposits: dict[str, VaultContents]
+    has_issuer_key: bool
 
     def find_key(self, path: str) -> Key | None:
         """Return the key at this path or URI."""
@@ -216,6 +231,8 @@ class Ledger:
             files.update(own_files)
             if host.has_attached_volume():
                 files[str(host.volume.path)] = host.volume.read_version()
+        for copy in copies:
+            _record_use(copy)
         vault = VaultContents(world.vault_path)
         self._add_disk_keys(vault)
 
@@ -227,9 +244,28 @@ class Ledger:
             issued.update(key.certificates)
             for serial in revoked.intersection(key.certificates):
                 self.revoked[serial] = key.certificates[serial]
+        deposits = self._read_deposits(files)
+        has_issuer_key = self._has_issuer_key(files)
         return State(
-            vault, files, copies, crl, revoked, self._ever_revoked, issued, token_objects, self._read_deposits(files)
+            vault, files, copies, crl, revoked, self._ever_revoked, issued, token_objects, deposits, has_issuer_key
         )
+
+    def observe_run(self) -> State:
+        """Observe the world after a run, which has generated every key that is new."""
+        known = set(self.keys)
+        state = self.observe()
+        for key_id in self.keys.keys() - known:
+            self.keys[key_id].is_generated = True
+        return state
+
+    def _has_issuer_key(self, files: dict[str, bytes]) -> bool:
+        world = self._world
+        if world.ca_token:
+            keys = [found.private_key for found in world.ca_token.read_objects()]
+        else:
+            keys = [self._parse(files.get(str(world.authority.key_path), b"")).key]
+        key_ids = [pki.compute_key_id(key.public_key()) for key in keys if key]
+        return pki.compute_key_id(world.authority.certificate.public_key()) in key_ids
 
     def _read_deposits(self, files: dict[str, bytes]) -> dict[str, VaultContents]:
         """Return the current deposit and those that were kept under other names."""
@@ -322,6 +358,18 @@ class Ledger:
                     certificates.append((pki.compute_key_id(certificate.public_key()), certificate))
             self._parsed[content] = _FileContent(key, has_signing_mark, certificates)
         return self._parsed[content]
+
+
+def _record_use(copy: Copy) -> None:
+    """Record what a copy and its item show about a key. That stays true when they are gone."""
+    key = copy.key
+    name = locations.get_name(copy.path)
+    key.signs |= copy.shows_signing
+    for item in copy.host.items.values():
+        if locations.belongs_to(copy.path, item):
+            key.was_in_use |= name == locations.get_name(item["key"]) or name.endswith(key.key_id[:16])
+            key.signs |= not is_for_decryption(item)
+            key.is_ca |= item["usage"] == "certificate_signing"
 
 
 def _describe_token(host: Host, objects: list[TokenObject]) -> dict[str, bytes]:

@@ -45,7 +45,8 @@ def write_key(path: Path, key: object) -> None:
 
 def allows_signing(certificate: x509.Certificate) -> bool:
     """Return whether a certificate's key may sign."""
-    return certificate.extensions.get_extension_for_class(x509.KeyUsage).value.digital_signature
+    usage = certificate.extensions.get_extension_for_class(x509.KeyUsage).value
+    return usage.digital_signature or usage.key_cert_sign
 
 
 def allows_encryption(certificate: x509.Certificate) -> bool:

@@ -125,7 +125,7 @@ class Simulation:
         for host in self.world.hosts:
             for name in host.manager.list_names():
                 host.manager.finish_exit(name)
-        self.state = self.ledger.observe()
+        self.state = self.ledger.observe_run()
 
         result = "is killed" if outcome.was_killed else "succeeds" if outcome.succeeded else "fails"
         self.trace(f"{run} {result}{': ' if outcome.failures else ''}{outcome.message}")

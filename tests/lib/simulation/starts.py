@@ -78,6 +78,7 @@ TOKENS = Start(
         "run_without_tokens",
         "scheduled_rotate",
         "steal_key",
+        "replace_issuer_host",
     ),
     omitted_fleet_choices=("post_quantum",),
     needs_tokens=True,
@@ -91,6 +92,8 @@ SHARED_HSM = Start(
         "rotate_token_key",
         "join_hsm",
         "leave_hsm",
+        "replace_sharers",
+        "rotate_without_sharers",
         "run_without_tokens",
         "scheduled_rotate",
         "steal_key",
@@ -114,8 +117,41 @@ ESCROW = Start(
     ),
 )
 
+#: Each host has a root in a file.
+FILE_CAS = Start(
+    "file CAs",
+    commands=("add_root host=host1", "add_root host=host2"),
+    favoured_steps=("rotate_ca_key", "retire_ca_host", "replace_host", "replace_issuer_host", "edit_key"),
+)
+
+#: One host has a CA's key on its own token, and the other on an HSM that new hosts can share.
+TOKEN_CAS = Start(
+    "token CAs",
+    commands=(
+        "add_token_keys host=host1 only=hsm-tls",
+        "share_token only=hsm-mail",
+        "add_ca_key host=host1",
+        "add_ca_key host=host2",
+    ),
+    favoured_steps=("rotate_ca_key", "retire_ca_host", "replace_sharers", "replace_issuer_host"),
+    omitted_fleet_choices=("post_quantum",),
+    needs_tokens=True,
+)
+
 #: The histories of one run take these in turn.
-CYCLE = (SCRATCH, SHARED_KEY, LOST_QUORUM, SCRATCH, PENDING_ROTATION, LOST_ARCHIVE, TOKENS, ESCROW, SHARED_HSM)
+CYCLE = (
+    SCRATCH,
+    SHARED_KEY,
+    LOST_QUORUM,
+    SCRATCH,
+    PENDING_ROTATION,
+    LOST_ARCHIVE,
+    TOKENS,
+    ESCROW,
+    SHARED_HSM,
+    FILE_CAS,
+    TOKEN_CAS,
+)
 
 
 def list_seeds(first: str, count: int) -> list[str]:

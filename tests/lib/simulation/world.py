@@ -16,8 +16,6 @@ from simulation.player.runs import Site
 from simulation.policy import Policy
 from simulation.tokens import Token
 
-_CA_HOST = "ca1"
-
 
 class World:
     """A small fleet in one directory.
@@ -28,6 +26,8 @@ class World:
         variables: Further variables of the group ``all``.
         controller: The name of the controller from which the operators work.
         desk: The operators' working directory.
+        ca_host: The name of the CA's host, which is in the inventory unless the CA is on the controller.
+        ca_items: That host's ``keyops_keys``.
         ca_token: The token that has the CA's key, or None while that is in a file.
         shared_token: The network HSM, if the fleet has one.
     """
@@ -40,6 +40,8 @@ class World:
         self.mistyped_vault_path = directory / "vault/valut.db"
         self.authority = pki.Authority(directory / "ca", clock)
         self.is_ca_on_controller = True
+        self.ca_host = "ca1"
+        self.ca_items: list[dict] = []
         self.ca_token: Token | None = None
         self.shared_token: Token | None = None
         self.is_post_quantum = False
@@ -84,7 +86,7 @@ class World:
         return [host, *(other for other in others if name in other.list_present_items())]
 
     def _find_tokens(self) -> dict[str, Token]:
-        tokens = {_CA_HOST: self.ca_token, **{host.name: host.token for host in self.hosts}}
+        tokens = {self.ca_host: self.ca_token, **{host.name: host.token for host in self.hosts}}
         return {name: token for name, token in tokens.items() if token}
 
     def add_host(self, *key_names: str) -> Host:
@@ -113,10 +115,12 @@ class World:
         if self.ca_token:
             authority.update(key=self.ca_token.locate("ca"), key_pin=token_reader.PIN)
         if not self.is_ca_on_controller:
-            authority["host"] = _CA_HOST
-            hosts[_CA_HOST] = {"keyops_audit_paths": [str(self.desk)], "keyops_state_dir": f"{self.desk}/state"}
+            authority["host"] = self.ca_host
+            hosts[self.ca_host] = {"keyops_audit_paths": [str(self.desk)], "keyops_state_dir": f"{self.desk}/state"}
+            if self.ca_items:
+                hosts[self.ca_host]["keyops_keys"] = self.ca_items
             if self.authority.is_down:
-                unreachable.add(_CA_HOST)
+                unreachable.add(self.ca_host)
 
         shared = {
             "keyops_vault": {"path": str(self.vault_path)},

@@ -101,6 +101,20 @@ def test_the_escrow_agency_can_decrypt_its_deposit(simulation):
     assert simulation.world.policy.list_enforced()
 
 
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("start", "name"),
+    [(starts.FILE_CAS, "root"), pytest.param(starts.TOKEN_CAS, "hsm-ca", marks=pytest.mark.needs("softhsm2"))],
+)
+def test_each_host_has_a_ca_of_its_own(simulation, start, name):
+    _prepare(simulation, start)
+
+    first, second = (_find_key(simulation, host, name) for host in ("host1", "host2"))
+    assert simulation.last.is_success_of("provision")
+    assert first is not second
+    assert first.is_ca and second.is_ca
+
+
 def test_a_state_that_cannot_be_prepared_is_an_error(simulation):
     with pytest.raises(ValueError, match="end_outages"):
         _prepare(simulation, starts.Start("impossible", commands=("end_outages",)))

@@ -30,7 +30,7 @@ def check_nothing_is_lost(step: Transition) -> Iterator[str]:
             continue
         for agents in (office.list_current(), not_lost):
             if _is_available(key, step.before, agents):
-                is_kept = _is_available(key, step.after, agents) or _is_in_mistyped_vault(step, key, agents)
+                is_kept = _is_available(key, step.after, agents) or is_in_mistyped_vault(step, key, agents)
                 require(is_kept, "1: no loss", f"nobody can decrypt the messages to {key.name} any more")
         if step.before.is_on_a_host(key):
             yield "1: a removed key is recoverable"
@@ -43,7 +43,7 @@ def check_archived_before_certified(step: Transition) -> Iterator[str]:
     everyone = step.world.office.agents.values()
     for key, certificate in step.list_new_certificates():
         if not pki.allows_signing(certificate) and not key.is_loss_accepted:
-            is_archived = step.after.vault.can_open(key.key_id, everyone) or _is_in_mistyped_vault(step, key, everyone)
+            is_archived = step.after.vault.can_open(key.key_id, everyone) or is_in_mistyped_vault(step, key, everyone)
             require(is_archived, "1: certified first", f"{key.name} has a new certificate, and is not archived")
             yield "1: a key is archived before it is certified"
 
@@ -104,7 +104,8 @@ def _is_available(key: Key, state: State, agents: Collection[Agent]) -> bool:
     return state.is_on_a_host(key) or state.vault.can_open(key.key_id, agents)
 
 
-def _is_in_mistyped_vault(step: Transition, key: Key, agents: Collection[Agent]) -> bool:
+def is_in_mistyped_vault(step: Transition, key: Key, agents: Collection[Agent]) -> bool:
+    """Return whether a run with a typing error has used another vault, from which these agents recover a key."""
     return step.is_mistyped and VaultContents(step.world.mistyped_vault_path).can_open(key.key_id, agents)
 
 

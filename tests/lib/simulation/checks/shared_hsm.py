@@ -13,7 +13,7 @@ from cryptography import x509
 from simulation import pki
 from simulation.checks import tokens
 from simulation.checks.transition import Transition, require
-from simulation.hosts import TOKEN_TLS_KEY, Host
+from simulation.hosts import TOKEN_CA_KEY, TOKEN_TLS_KEY, Host
 from simulation.ledger import State
 
 
@@ -65,6 +65,32 @@ def _list_key_ids(state: State, host: Host) -> set[str]:
     return {found.key_id for found in state.token_objects.get(host, ()) if found.private_key}
 
 
+def check_declared_label_keeps_its_history(step: Transition) -> Iterator[str]:
+    """Require that a host which leaves destroys no generation of a label that another declares, unless it is banned.
+
+    That holds even if the other host was never provisioned, or has joined after a rotation.
+    """
+    for host, name, item in tokens.list_token_items(step.world.hosts):
+        if not host.token.is_shared or host.is_out_of_service or item.get("state") == "absent":
+            continue
+        if step.before.vault.is_out_of_service(host.name):  # it was rebuilt, but no run has reported that
+            continue
+        if not any(_is_leaving(step, other, name) for other in step.list_hosts() if other.token is host.token):
+            continue
+        remaining = _list_key_ids(step.after, host)
+        sharer = "a known" if (host.name, name) in step.ledger.told.token_keys else "an unprovisioned"
+        for key in tokens.list_objects(step.before, host, name):
+            if key.private_key and not step.after.vault.has(f"freezes/ban/{key.key_id}"):
+                require(key.key_id in remaining, "shared HSM: history", f"{host.name} has lost {key.label}")
+                yield f"shared HSM: {sharer} sharer keeps {'the key' if key.label == name else 'another generation'}"
+
+
+def _is_leaving(step: Transition, host: Host, name: str) -> bool:
+    if step.run.playbook == "retire_host":
+        return host.name in step.run.list_named_hosts()
+    return step.run.playbook == "provision" and host.items.get(name, {}).get("state") == "absent"
+
+
 def check_switch_waits_for_all(step: Transition) -> Iterator[str]:
     """Require that a rotation does not begin to switch a key without one of its sharers, and names whom it awaits."""
     if step.run.playbook != "rotate" or step.run.check_mode or step.is_mistyped:
@@ -95,6 +121,8 @@ def check_last_user_destroys(step: Transition) -> Iterator[str]:
     leavers = list(step.list_token_leavers())
     for host, name in leavers:
         if not host.token.is_shared or not tokens.list_keys_in_use(step.before, host, name):
+            continue
+        if name == TOKEN_CA_KEY and step.run.playbook == "retire_host":  # a CA's key outlives its hosts
             continue
         gone = {other.name for other, other_name in leavers if other_name == name and other.token is host.token}
         remaining = step.ledger.token_users.get((host.token, name), set()) - gone

@@ -15,7 +15,7 @@ from cryptography import x509
 
 from simulation import locations, pki
 from simulation.checks.transition import Transition, require
-from simulation.hosts import TOKEN_CA_KEY, TOKEN_DECRYPTION_KEY, TOKEN_KEYS, Host
+from simulation.hosts import TOKEN_CA_KEY, TOKEN_DECRYPTION_KEY, TOKEN_KEYS, TOKEN_TLS_KEY, Host
 from simulation.ledger import State
 from simulation.token_reader import TokenObject
 
@@ -160,13 +160,13 @@ def check_success_means_in_order(step: Transition) -> Iterator[str]:
 
 
 def _require_clean_switch(step: Transition, host: Host, name: str) -> None:
-    """Require that each key has one label, and that an old signing key is gone."""
+    """Require that each key has one label, and that an old TLS key is gone."""
     keys = [found for found in list_objects(step.after, host, name) if found.private_key]
     detail = f"{host.name} has {[key.label for key in keys]}"
     require(len({key.key_id for key in keys}) == len(keys), "token: duplicate", detail)
     if host.token.is_shared and SWITCHED_ONCE in step.outcome.screen:
         keys = [key for key in keys if key.label != f"{name}.next"]
-    require(name == TOKEN_DECRYPTION_KEY or len(keys) == 1, "token: old signing key", detail)
+    require(name != TOKEN_TLS_KEY or len(keys) == 1, "token: old signing key", detail)
 
 
 def check_lost_key_is_not_replaced(step: Transition) -> Iterator[str]:

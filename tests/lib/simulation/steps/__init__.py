@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from simulation.steps import (
     agents,
+    cas,
     disks,
     employees,
     escrow,
@@ -31,6 +32,7 @@ from simulation.steps.registry import STEPS
 __all__ = [
     "STEPS",
     "agents",
+    "cas",
     "disks",
     "employees",
     "escrow",

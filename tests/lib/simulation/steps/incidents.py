@@ -74,8 +74,13 @@ def declare_rebuilt(simulation: Simulation, host: Host) -> Run:
 @step("hosts", weight=1.5)
 def retire_host(simulation: Simulation, choices: Choices) -> None:
     """Retire a host, unless it is the last one in service."""
+    retire_one_of(simulation, choices, simulation.world.hosts)
+
+
+def retire_one_of(simulation: Simulation, choices: Choices, candidates: list[Host]) -> None:
+    """Retire one of these hosts, unless it is the last one in service."""
     in_service = [host for host in simulation.world.hosts if host.name not in simulation.unfinished]
-    host = choices.one("host", in_service if len(in_service) > 1 else [])
+    host = choices.one("host", [host for host in in_service if host in candidates] if len(in_service) > 1 else [])
     variables = {"keyops_host": host.name, "keyops_reason": "replaced"}
     is_gone = choices.flag("gone", 0.25)
     manner = Manner.choose(choices)
@@ -132,9 +137,13 @@ def replace_host(simulation: Simulation, choices: Choices) -> None:
     manner = Manner.choose(choices)
     new_host = _add_twin(simulation, old_host)
     if simulation.run(Run("provision", limit=new_host.name)).succeeded:
-        old_host.is_out_of_service = True
-        retirement = Run("retire_host", {"keyops_host": old_host.name, "keyops_reason": "replaced"})
-        _begin(simulation, old_host.name, retirement, manner)
+        begin_retirement(simulation, old_host, manner)
+
+
+def begin_retirement(simulation: Simulation, host: Host, manner: Manner) -> None:
+    """Run ``retire_host`` for a host that another has replaced."""
+    host.is_out_of_service = True
+    _begin(simulation, host.name, Run("retire_host", {"keyops_host": host.name, "keyops_reason": "replaced"}), manner)
 
 
 @step("routine", weight=4)

@@ -76,7 +76,8 @@ def switch_to_ca(simulation: Simulation, choices: Choices) -> None:
 
 
 def _list_self_signed(host: Host) -> list[str]:
-    return [name for name, item in host.list_present_items().items() if hosts.is_self_signed(item)]
+    names = [name for name, item in host.list_present_items().items() if hosts.is_self_signed(item)]
+    return [name for name in names if name != hosts.ROOT_KEY]
 
 
 @step("inventory", weight=3)

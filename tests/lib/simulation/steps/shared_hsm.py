@@ -10,7 +10,7 @@ from simulation.choices import Choices, NotApplicable
 from simulation.hosts import SERVED_TOKEN_KEYS, TOKEN_KEYS, Host
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
-from simulation.steps import inventory, tokens
+from simulation.steps import incidents, inventory, tokens
 from simulation.steps.registry import step
 from simulation.tokens import Token
 
@@ -59,11 +59,57 @@ def join_hsm(simulation: Simulation, choices: Choices) -> None:
     manner = Manner.choose(choices)
 
     target = target or world.add_host()
+    _declare_shared_keys(source, target)
+    simulation.run(Run("provision", limit=target.name if is_limited else None), manner)
+
+
+def _declare_shared_keys(source: Host, target: Host) -> None:
     if target.token is None:
         target.add_token(source.token)
-    for name in names:
+    for name in _list_shared_items(source):
         target.share_token_key(source, name)
-    simulation.run(Run("provision", limit=target.name if is_limited else None), manner)
+
+
+@step("tokens", weight=3)
+def replace_sharers(simulation: Simulation, choices: Choices) -> None:
+    """Declare the shared keys on a new host, perhaps after a rotation, and retire one or all of the former hosts.
+
+    The new host's items may be provisioned only afterwards, so that the vault does not know them at the retirement.
+    """
+    world = simulation.world
+    sharers = [host for host in world.hosts if _list_shared_items(host) and host.name not in simulation.unfinished]
+    source = choices.one("host", sharers if len(world.hosts) <= inventory.MAX_HOSTS else [])
+    is_for_all = choices.flag("all", 0.6)
+    is_rotated = choices.flag("rotated", 0.5)
+    has_own_key = choices.flag("own_key", 0.6)
+    is_provisioned = choices.flag("provisioned", 0.5)
+    manner = Manner.choose(choices)
+
+    key_ids = [key.key_id for key in tokens.list_token_keys(simulation, source).values()]
+    if is_rotated and key_ids:
+        simulation.run(Run("rotate", {"keyops_rotate_key_ids": key_ids}))
+    new_host = world.add_host()
+    if has_own_key:  # a host of which the vault knows nothing can make retire_host refuse
+        new_host.add_item("api")
+        simulation.run(Run("provision", limit=new_host.name))
+    _declare_shared_keys(source, new_host)
+    if is_provisioned:
+        simulation.run(Run("provision", limit=new_host.name))
+    for sharer in sharers:
+        if is_for_all and sharer is not source:
+            incidents.begin_retirement(simulation, sharer, Manner())
+    incidents.begin_retirement(simulation, source, manner)
+    simulation.run(Run("provision", limit=new_host.name))
+
+
+@step("tokens", weight=2)
+def rotate_without_sharers(simulation: Simulation, choices: Choices) -> None:
+    """Let the certificates become due or expire, and run the scheduled rotation for only one host of the HSM."""
+    host = choices.one("host", [host for host in simulation.world.hosts if _list_shared_items(host)])
+    days = choices.one("days", [65, 85, 100])
+    manner = Manner.choose(choices)
+    simulation.world.clock.advance(days=days)
+    simulation.run(Run("rotate", limit=host.name), manner)
 
 
 @step("tokens", weight=1.5)
