@@ -101,10 +101,8 @@ SAFE = {
     "module_utils/_tasks/key_export.py": {"_write": NO_KEY},
     "module_utils/_stores/tokens/generation.py": {
         "TokenStorage._check_labels": NEW_OBJECT,
-        "TokenStorage._find_replaced": STATE,
-        "TokenStorage._clean_up_killed_runs": (
-            "fragments, and completes a replacement that had a permit and was interrupted"
-        ),
+        "TokenStorage._finish_replacement": STATE,
+        "TokenStorage._clean_up_killed_runs": FRAGMENT,
         "TokenStorage._install_draft": STATE,
         "TokenStorage.find_existing_keys": FRAGMENT,
     },
@@ -140,7 +138,6 @@ SAFE = {
         "FileRestore.restore_predecessor": "the new key has its second name before the old key takes the first",
     },
     "module_utils/_stores/tokens/rotation.py": {
-        "TokenRotation._move_pair": "the same key exists under its new label; token_removal.py has found no other user",
         "_remove_orphaned_public_key": FRAGMENT,
         "TokenRotation._relabel_successor": FRAGMENT,
     },
@@ -152,7 +149,11 @@ SAFE = {
             "role, only if no key on it is declared or in use. NOT checked for archives"
         )
     },
-    "module_utils/_key_access/open_tokens.py": {"OpenToken.remove_leftovers": FRAGMENT},
+    "module_utils/_stores/tokens/destruction.py": {"_remove_fragment": FRAGMENT},
+    "module_utils/_key_access/leftover_notes.py": {
+        "LeftoverNotes.remove": STATE,
+        "LeftoverNotes.remove_all_but": STATE,
+    },
     "module_utils/_fs/safe_directories.py": {"_remove_unlocked": TEMPORARY},
     "module_utils/_fs/file_locks.py": {"_NamedLock.release": TEMPORARY, "_NamedLock.try_acquire": TEMPORARY},
     "module_utils/_receipts.py": {"write_receipts": STATE},
@@ -171,10 +172,7 @@ SAFE = {
     "module_utils/_tokens/leftovers.py": {"remove_empty_keys": FRAGMENT},
     "module_utils/_tokens/probe.py": {"_TestKeys.destroy": NEW_OBJECT, "probe": NEW_OBJECT},
     "module_utils/_tokens/probe_cache.py": {"read_findings": STATE},
-    "module_utils/_tokens/renaming.py": {
-        "_copy_with_label": NEW_OBJECT,
-        "rename": "the same key exists under its new label",
-    },
+    "module_utils/_tokens/renaming.py": {"_copy_with_label": NEW_OBJECT},
     "module_utils/_tokens/unwrapping.py": {
         "_check_ephemeral_key": NEW_OBJECT,
         "generate_ephemeral_key": NEW_OBJECT,
@@ -326,7 +324,12 @@ def test_only_grant_creates_a_permit():
 
 
 def test_only_listed_code_obtains_a_permit_without_the_check_of_archives():
-    assert _find_callers("grant") == {(KEY_REMOVAL, "authorize")}
+    assert _find_callers("grant") == {
+        (KEY_REMOVAL, "authorize"),
+        ("module_utils/_stores/tokens/destruction.py", "_remove_private_key"),
+        ("module_utils/_stores/tokens/destruction.py", "destroy_duplicate"),
+        ("module_utils/_stores/tokens/generation.py", "TokenStorage._finish_replacement"),
+    }
 
 
 def test_each_function_of_key_removal_that_destroys_checks_its_permit():

@@ -253,13 +253,13 @@ def remove_identities(permits: Mapping[str, Permit], old: safe_files.ExistingFil
         safe_files.remove(old.path, old)
 
 
-def destroy_on_token(permit: Permit, facts: KeyFacts, pair: Pair) -> None:
-    """Destroy a private and public key object on a token; ``permit`` must authorize destroying this key."""
+def destroy_on_token(permit: Permit, pair: Pair, label: str | None = None) -> None:
+    """Destroy a key pair on a token that ``permit`` authorizes destroying; ``label`` marks it as removed meanwhile."""
     # Imported lazily: keys in files need no token code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
 
-    _require_same_key(permit, facts.key_id)
-    key_pairs.destroy(pair)
+    _require_same_key(permit, pair.private.key_id or "")
+    key_pairs.destroy(pair, label)
 
 
 def _require_same_key(permit: Permit, key_id: str) -> None:

@@ -17,18 +17,15 @@ from functools import cached_property
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    HalvesDiffer,
     KeyExists,
     KeyopsError,
-    KeyUnreadable,
     OptionError,
     TokenAmbiguous,
-    TokenError,
     TokenMissing,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.leftover_notes import LeftoverNotes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, key_pairs, objects, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, objects, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
@@ -64,7 +61,9 @@ class OpenToken:
         requested_keys: The task's keys on this token.
         session: A writable session.
         objects: The objects that ``read_objects`` has read.
-        leftovers: The objects whose creation or removal was interrupted. They are never used as keys.
+        leftovers: The objects with a temporary label, unless the task names that label. They are never used as keys.
+        unproven_keys: The private keys among them that a clean-up has found no reason to destroy.
+        state_dir: The state directory in which the library is locked, if it is.
     """
 
     library: str
@@ -75,6 +74,15 @@ class OpenToken:
     session: Any = None
     objects: list[TokenObject] = field(default_factory=list, repr=False)
     leftovers: list[TokenObject] = field(default_factory=list, repr=False)
+    unproven_keys: list[TokenObject] = field(default_factory=list, repr=False)
+    state_dir: str | None = None
+
+    @property
+    def notes(self) -> LeftoverNotes:
+        """The host's notes about the temporary labels on this token."""
+        if self.state_dir is None:
+            raise AssertionError("a token is changed only under its lock")
+        return LeftoverNotes(self.state_dir, self.facts)
 
     @cached_property
     def can_copy_objects(self) -> bool:
@@ -100,25 +108,10 @@ class OpenToken:
 
         with libraries.token_errors(f"reading the objects of the token {self.facts.label!r}"):
             present = objects.survey(self.session, labels)
-        self.leftovers = [item for item in present if item.label in _LEFTOVER_LABELS]
-        self.objects = [item for item in present if item.label not in _LEFTOVER_LABELS]
-
-    def remove_leftovers(self) -> list[str]:
-        """Destroy the objects whose creation or removal was interrupted, and return a warning for each that remains."""
-        warnings = []
-        for leftover in sorted(self.leftovers, key=lambda item: item.kind != "private_key"):
-            others = [other for other in (*self.objects, *self.leftovers) if other is not leftover]
-            key_pairs.mark_removed(leftover)
-            try:
-                token_key_match.require_safe_to_destroy(leftover, others)
-                key_pairs.destroy_object(leftover)
-            except (TokenError, HalvesDiffer, KeyUnreadable) as error:
-                warnings.append(
-                    f"the token {self.facts.label!r} has a leftover entry {objects.REMOVED!r} (ID "
-                    f"{leftover.object_id}), which happens when a card is pulled out while an object is being "
-                    f"removed. It is harmless, and could not be removed: {error}"
-                )
-        return warnings
+        named = {key.uri.label for key in self.requested_keys}
+        leftover_labels = {item.label for item in present if item.has_temporary_label} - named
+        self.leftovers = [item for item in present if item.label in leftover_labels]
+        self.objects = [item for item in present if item.label not in leftover_labels]
 
     def list_private_keys(self, label: str | None) -> list[TokenObject]:
         """Return the private key objects with this label, or all of them for None."""
@@ -245,7 +238,7 @@ class OpenTokens:
                 self._by_selector[selector] = known
                 return known
 
-        token = OpenToken(path, facts, handle, pin)
+        token = OpenToken(path, facts, handle, pin, state_dir=self._lock_directory)
         self._by_selector[selector] = token
         self.all.append(token)
         return token

@@ -41,6 +41,7 @@ class Circumstances:
         has_verified_copy: It was delivered or relabelled, and that copy was verified.
         is_superseded: A proven successor has taken its place, or its host is retired.
         is_unused: More than its name or label proves that this collection generated it, and never put it in use.
+        earlier_reason: The reason that this host noted before it was interrupted (leftover_notes.py).
     """
 
     is_ca: bool = False
@@ -52,6 +53,7 @@ class Circumstances:
     has_verified_copy: bool = False
     is_superseded: bool = False
     is_unused: bool = False
+    earlier_reason: Reason | None = None
 
 
 def find_reason(key: Circumstances) -> Reason | None:
@@ -68,7 +70,7 @@ def find_reason(key: Circumstances) -> Reason | None:
         return Reason.SUPERSEDED
     if key.is_unused:
         return Reason.NEVER_USED
-    return None
+    return key.earlier_reason
 
 
 def explain_kept(location: str, key_id: str, is_ca: bool) -> str:

@@ -90,12 +90,12 @@ def require_safe_to_destroy(leftover: TokenObject, others: Iterable[TokenObject]
 
     Args:
         leftover: An object whose label marks it as half created (UNFINISHED) or half deleted (REMOVED).
-        others: All other objects on the token.
+        others: The objects on the token.
 
     Raises:
         KeyUnreadable, HalvesDiffer, TokenError: The entry may refer to another object.
     """
-    if leftover.label != objects.REMOVED:
+    if not leftover.is_marked_removed:
         return
     content = _read_content(leftover)
     if not content:
@@ -103,9 +103,8 @@ def require_safe_to_destroy(leftover: TokenObject, others: Iterable[TokenObject]
 
     if leftover.kind == "private_key":
         prove_match(leftover)
-        return
     for other in others:
-        if other.kind == leftover.kind and _read_content(other) == content:
+        if other is not leftover and other.kind == leftover.kind and _read_content(other) == content:
             raise KeyUnreadable("another entry refers to the same object")
 
 

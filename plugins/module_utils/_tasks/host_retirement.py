@@ -21,6 +21,7 @@ _DIRECTORIES = (
     "data",
     "disks",
     "exports",
+    "leftovers",
     "locks",
     "probes",
     "receipts",

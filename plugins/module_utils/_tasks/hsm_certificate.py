@@ -37,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import iden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import get_validity_time
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates, destruction
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -82,7 +82,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         warnings: list[str] = []
         if not task.check_mode:
             for token in tokens.all:
-                warnings += token.remove_leftovers()
+                warnings += destruction.remove_leftovers(token)
 
         rows = []
         for pair in pairs:

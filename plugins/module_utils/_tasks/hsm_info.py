@@ -12,19 +12,22 @@ any of them sees that the token has counted it.
 
 from __future__ import annotations
 
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.leftover_notes import LeftoverNotes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import (
     TOKEN_PARTS,
     lock_for_logins,
     read_token,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_info as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, objects, probe, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, probe, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
@@ -46,24 +49,35 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 
     logins = [(item["uri"], item["pin"]) for item in task.params["tokens"]]
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
+    notes_dir = None if task.check_mode else state_dir
     with lock_for_logins(logins, state_dir, task.check_mode):
-        rows = [_inspect_item(item, token_uri, pin) for item, token_uri, pin in requested]
+        rows = [_inspect_item(item, token_uri, pin, notes_dir) for item, token_uri, pin in requested]
     return FlowResult(False, rows)
 
 
-def _inspect_item(item: protocol.TokenItem, token_uri: TokenUri, pin: str | None) -> protocol.Row:
-    """Inspect the token that the URI names, or all tokens of its library if it names none."""
+def _inspect_item(
+    item: protocol.TokenItem, token_uri: TokenUri, pin: str | None, notes_dir: str | None
+) -> protocol.Row:
+    """Inspect the token that the URI names, or all tokens of its library if it names none.
+
+    Args:
+        notes_dir: The state directory in which test keys are noted, or None to write nothing.
+    """
     library = libraries.load(str(token_uri.module_path))
+    if item["probe"] and calls.can_copy_objects(str(token_uri.module_path)):
+        notes_dir = None  # Such a token drops the test keys with the session.
     parts = {part: getattr(token_uri, part) for part in TOKEN_PARTS}
     tokens = [libraries.find(library, parts)] if any(parts.values()) else libraries.list_tokens(library)
     return {
         "uri": item["uri"],
         "library": str(token_uri.module_path),
-        "tokens": [_inspect_token(facts, token, item, pin) for facts, token in tokens],
+        "tokens": [_inspect_token(facts, token, item, pin, notes_dir) for facts, token in tokens],
     }
 
 
-def _inspect_token(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str | None) -> protocol.TokenRow:
+def _inspect_token(
+    facts: TokenFacts, token: Any, item: protocol.TokenItem, pin: str | None, notes_dir: str | None
+) -> protocol.TokenRow:
     """Return a token's mechanisms and objects and, if ``item`` sets ``probe``, test the key attributes it enforces."""
     row: protocol.TokenRow = {
         **build_token_facts_row(facts),
@@ -78,9 +92,18 @@ def _inspect_token(facts: TokenFacts, token: Any, item: protocol.TokenItem, pin:
     with session.opened(token, pin, writable=pin is not None) as opened:
         row["objects"] = [_describe_object(token_object) for token_object in objects.survey(opened)]
         if item["probe"]:
-            for finding in probe.probe(opened):
+            with _reserve_test_label(facts, notes_dir) as label:
+                findings = probe.probe(opened, label)
+            for finding in findings:
                 row["probe"].append({"name": finding.name, "outcome": finding.outcome, "detail": finding.detail})
     return row
+
+
+def _reserve_test_label(facts: TokenFacts, notes_dir: str | None) -> AbstractContextManager[str]:
+    """Return a context with the label for test keys, which a later run may destroy if it is noted."""
+    if notes_dir is None:
+        return nullcontext(objects.UNFINISHED)
+    return LeftoverNotes(notes_dir, facts).reserve_label(objects.UNFINISHED, Reason.NEVER_USED)
 
 
 def build_token_facts_row(facts: TokenFacts) -> protocol.TokenFactsRow:

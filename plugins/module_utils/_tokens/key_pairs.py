@@ -12,7 +12,7 @@ Invariants:
 - Cards cannot copy objects, and many keep session objects. There the pair is generated on the card, under the label
   UNFINISHED. It is tested for operations that its usage forbids, and gets its ID and then its label if it passes.
 - This code never leaves a private key without its public key. The leftovers of a killed run have the label UNFINISHED
-  or are a public key alone, and the next run removes them.
+  or are a public key alone (_stores/tokens/destruction.py).
 - If possible, an object gets the label REMOVED before it is destroyed, because a card may keep a part (leftovers.py).
 """
 
@@ -62,6 +62,7 @@ class NewKey:
         unwraps: Whether the key may unwrap keys into the token; only for ``key_transport``.
         accepted: The names of the probe tests (probe.py) that the key may fail.
         sealed: Whether the key's attributes are unmodifiable (renaming.py).
+        draft_label: The label of both key objects until they are complete.
     """
 
     algorithm: str
@@ -72,6 +73,7 @@ class NewKey:
     unwraps: bool = False
     accepted: tuple[str, ...] = ()
     sealed: bool = True
+    draft_label: str = UNFINISHED
 
 
 @dataclass(frozen=True)
@@ -176,8 +178,7 @@ class Draft:
             handle = self._to_discard.pop()
             self._destroy(handle)
 
-    @staticmethod
-    def _destroy(handle: Any) -> None:
+    def _destroy(self, handle: Any) -> None:
         handle.destroy()
 
     def keep(self) -> Pair:
@@ -234,11 +235,10 @@ class CardDraft(Draft):
 
     _INITIAL_OVERRIDES: ClassVar[dict[str, bool]] = {}
 
-    @staticmethod
-    def _destroy(handle: Any) -> None:
+    def _destroy(self, handle: Any) -> None:
         """Label a token object as removed, if possible, and destroy it."""
         with contextlib.suppress(PKCS11Error):  # as in ``mark_removed``
-            handle[Attribute.LABEL] = REMOVED
+            handle[Attribute.LABEL] = _build_removed_label(self.new.draft_label)
         handle.destroy()
 
     def _find_public_handle(self) -> Any:
@@ -309,34 +309,37 @@ def _generate_from_templates(
     """Generate a pair from these two templates, and return the public and private handles."""
     if new.algorithm.startswith("rsa-"):
         return session.generate_keypair(
-            KeyType.RSA, int(new.algorithm[4:]), label=UNFINISHED, public_template=public, private_template=private
+            KeyType.RSA, int(new.algorithm[4:]), label=new.draft_label, public_template=public, private_template=private
         )
 
     key_type = KeyType.EC if new.algorithm.startswith("ec-") else KeyType.EC_EDWARDS
     curve = {Attribute.EC_PARAMS: bytes.fromhex(BY_NAME[new.algorithm].parameters[0])}
     parameters = session.create_domain_parameters(key_type, curve, local=True)
     return parameters.generate_keypair(
-        label=UNFINISHED,
+        label=new.draft_label,
         mechanism=_choose_mechanism(session.token, new.algorithm),
         public_template=public,
         private_template=private,
     )
 
 
-def destroy(pair: Pair) -> None:
+def destroy(pair: Pair, label: str | None = None) -> None:
     """Destroy a key pair on a token, private key first: if interrupted, a later run removes the public key.
+
+    Args:
+        label: A tagged form of REMOVED for the private key.
 
     Raises:
         TokenError: The token refuses.
     """
-    for item in (pair.private, pair.public):
-        if item is not None:
-            destroy_object(item)
+    destroy_object(pair.private, label)
+    if pair.public is not None:
+        destroy_object(pair.public)
 
 
-def destroy_object(item: TokenObject) -> None:
-    """Destroy one token object, or raise TokenError if the token refuses."""
-    mark_removed(item)
+def destroy_object(item: TokenObject, label: str | None = None) -> None:
+    """Destroy one token object, or raise TokenError if the token refuses. ``label`` marks it as removed meanwhile."""
+    mark_removed(item, label)
     try:
         item.handle.destroy()
     except PKCS11Error as error:
@@ -354,13 +357,20 @@ def _is_gone(item: TokenObject) -> bool:
     return all(other.object_id != item.object_id for other in remaining)
 
 
-def mark_removed(item: TokenObject) -> None:
+def _build_removed_label(label: str) -> str:
+    """Return REMOVED with the tag of this label, if any, so that the host's note still applies."""
+    tag = objects.split_label(label)[1]
+    return f"{REMOVED}-{tag}" if tag else REMOVED
+
+
+def mark_removed(item: TokenObject, label: str | None = None) -> None:
     """Label a token object as removed before it is destroyed, in case that is interrupted.
 
     A certificate also gets a new ID, because cards refuse duplicates.
     """
+    label = label or _build_removed_label(item.label)
     with contextlib.suppress(PKCS11Error):  # An unmodifiable object keeps its label, and is destroyed in one step.
-        if item.label != REMOVED:
-            item.handle[Attribute.LABEL] = REMOVED
+        if item.label != label:
+            item.handle[Attribute.LABEL] = label
         if item.kind == "certificate" and not item.object_id.startswith(_REMOVED_ID_PREFIX.hex()):
             item.handle[Attribute.ID] = _REMOVED_ID_PREFIX + os.urandom(12)

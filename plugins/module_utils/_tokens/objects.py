@@ -15,6 +15,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -39,10 +40,13 @@ try:
 except ImportError:
     pkcs11 = None
 
-#: The label of incomplete keys and test keys. Any later run removes such objects.
+#: The label of incomplete keys and test keys.
 UNFINISHED = "keyops-unfinished"
 #: The label of objects that are being destroyed (leftovers.py).
 REMOVED = "keyops-removed"
+#: The size of the random tag that may follow either label (_key_access/leftover_notes.py).
+TAG_BYTES = 6
+_TAGGED_LABEL = re.compile(f"({UNFINISHED}|{REMOVED})-([0-9a-f]{{{2 * TAG_BYTES}}})")
 #: The attributes that permit an operation with a key.
 USES = ("ENCRYPT", "DECRYPT", "SIGN", "SIGN_RECOVER", "VERIFY", "VERIFY_RECOVER", "WRAP", "UNWRAP", "DERIVE")
 #: The attributes that protect an object.
@@ -112,20 +116,36 @@ class TokenObject:
         """The SHA-256 of the DER SubjectPublicKeyInfo in hex, if the public key is known."""
         return hashlib.sha256(self.public_key).hexdigest() if self.public_key else None
 
+    @property
+    def has_temporary_label(self) -> bool:
+        """Whether the label marks the object as being created or destroyed."""
+        return split_label(self.label)[0] in (UNFINISHED, REMOVED)
+
+    @property
+    def is_marked_removed(self) -> bool:
+        """Whether the label marks the object as being destroyed."""
+        return split_label(self.label)[0] == REMOVED
+
+
+def split_label(label: str) -> tuple[str, str]:
+    """Return a label without its tag, and the tag. Only a temporary label can have one."""
+    match = _TAGGED_LABEL.fullmatch(label)
+    return (match[1], match[2]) if match else (label, "")
+
 
 def survey(session: Any, labels: Collection[str] | None = None) -> list[TokenObject]:
     """Return all token objects that this session can see, in the token's order.
 
     Args:
         labels: To save time, read in full only the objects with these labels and those that share an ID with them.
-            The others have only their kind, label and ID.
+            A label includes its tagged forms. The others have only their kind, label and ID.
     """
     handles = list(session.get_objects({Attribute.TOKEN: True}))
     items = [read(handle) for handle in handles] if labels is None else _read_selected(handles, labels)
 
     public_keys_by_id: dict[str, list[TokenObject]] = {}
     for item in items:
-        if item.kind == "public_key" and item.object_id and item.label != REMOVED:
+        if item.kind == "public_key" and item.object_id and not item.is_marked_removed:
             public_keys_by_id.setdefault(item.object_id, []).append(item)
 
     for index, item in enumerate(items):
@@ -137,6 +157,7 @@ def survey(session: Any, labels: Collection[str] | None = None) -> list[TokenObj
 def _read_selected(handles: list[Any], labels: Collection[str]) -> list[TokenObject]:
     """Read every object's kind, label and ID, and all attributes of those with these labels or the same IDs."""
     items = [_read_names(handle) for handle in handles]
+    labels = {*labels, *(item.label for item in items if split_label(item.label)[0] in labels)}
     selected_ids = set()
     for item in items:
         if item.label in labels and item.object_id:

@@ -8,7 +8,7 @@ extractable. So every restriction that the collection relies on is tested on the
 operations that a key's attributes forbid, and such a missing method proves nothing.
 
 The test keys are session objects, but many cards keep those. They are therefore destroyed at the end, and have the
-label UNFINISHED, by which later runs remove the leftovers of a killed one. A card is probed like this only on request;
+label UNFINISHED, by which later runs find the leftovers of a killed one. A card is probed like this only on request;
 otherwise each new key is tested itself (``check_usage_enforcement``).
 """
 
@@ -63,16 +63,17 @@ class _Inconclusive(Exception):
     """The token lacks what the test needs."""
 
 
-def probe(session: Any) -> list[Finding]:
+def probe(session: Any, label: str = UNFINISHED) -> list[Finding]:
     """Test which key attributes the token enforces, and return the results. Nothing is left on the token.
 
     Args:
         session: A writable session in which the user is logged in.
+        label: The label of the test keys.
 
     Raises:
         PKCS11Error: The token does not destroy the test keys.
     """
-    keys = _TestKeys(session)
+    keys = _TestKeys(session, label)
     try:
         return [_run_test(name, test, keys) for name, test in _TESTS.items()]
     finally:
@@ -138,8 +139,9 @@ def _require_possible(description: str, operation: Callable[[], Any]) -> Any:
 class _TestKeys:
     """The keys that the tests share. Each is generated on first use, because RSA key generation is slow."""
 
-    def __init__(self, session: Any) -> None:
+    def __init__(self, session: Any, label: str = UNFINISHED) -> None:
         self.session = session
+        self._label = label
         self._generated: list[Any] = []
 
     def destroy(self) -> None:
@@ -183,7 +185,7 @@ class _TestKeys:
         uses = MechanismFlag.WRAP | MechanismFlag.UNWRAP | MechanismFlag.ENCRYPT | MechanismFlag.DECRYPT
         return self._generate(
             "generating an AES key",
-            lambda: self.session.generate_key(KeyType.AES, 256, label=UNFINISHED, capabilities=uses),
+            lambda: self.session.generate_key(KeyType.AES, 256, label=self._label, capabilities=uses),
         )
 
     def provide_ec_key(self, uses: int) -> Any:
@@ -194,7 +196,7 @@ class _TestKeys:
         template = {Attribute.EXTRACTABLE: False}
         return self._generate(
             "generating a P-256 key",
-            lambda: parameters.generate_keypair(label=UNFINISHED, capabilities=uses, private_template=template),
+            lambda: parameters.generate_keypair(label=self._label, capabilities=uses, private_template=template),
         )
 
     def _generate_rsa_key(self, uses: int, **attributes: bool) -> Any:
@@ -203,7 +205,7 @@ class _TestKeys:
         return self._generate(
             "generating an RSA key",
             lambda: self.session.generate_keypair(
-                KeyType.RSA, 2048, label=UNFINISHED, capabilities=uses, private_template=template
+                KeyType.RSA, 2048, label=self._label, capabilities=uses, private_template=template
             ),
         )
 

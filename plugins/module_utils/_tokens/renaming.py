@@ -10,8 +10,8 @@ A card can relabel its objects. On a token that can copy objects, not even the l
 - Any other key keeps its label (``find_obstacle``).
 
 The key keeps its operations and protection, which are read back from the token.
-The objects with the new label are complete before the old ones are destroyed, and the public key is written first and
-destroyed last. A run that is killed in between leaves the same key under both labels.
+The public key is written first. The caller verifies a copy, and then destroys the original. A run that is killed in
+between leaves the same key under both labels.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError, TokenMisbehaved
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, objects, unwrapping
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, unwrapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -63,12 +63,11 @@ def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
     return f"the key {private.label!r} is sealed and unextractable, so it cannot be relabelled"
 
 
-def rename(session: Any, token_label: str, can_copy: bool, spec: RenameSpec) -> None:
-    """Give a key pair on a token its new label, and leave no copy under the old one.
+def apply_label(session: Any, token_label: str, can_copy: bool, spec: RenameSpec) -> None:
+    """Give a key pair on a token its new label.
 
-    If the token can copy objects (``can_copy``), the pair is duplicated under the new label and the original is
-    destroyed. Otherwise the label is changed in place. ``spec`` has the pair and the new label; ``token_label`` names
-    the token in messages.
+    If the token can copy objects (``can_copy``), the pair is duplicated under the new label, and the original stays.
+    Otherwise the label is changed in place. ``token_label`` names the token in messages.
 
     Raises:
         TokenError, NotWrappable: The token refuses. The key still has its old label.
@@ -88,7 +87,6 @@ def rename(session: Any, token_label: str, can_copy: bool, spec: RenameSpec) -> 
             f"giving the key {spec.pair.private.label!r} the label {spec.label!r}: the token returned "
             f"{describe_write_error(error)}"
         ) from error
-    key_pairs.destroy(spec.pair)
 
 
 def _copy_with_label(key_objects: list[TokenObject], label: str) -> None:

@@ -165,6 +165,27 @@ def test_a_card_that_is_pulled_out_while_it_makes_keys(own_card: TokenHost) -> N
         }
 
 
+def test_an_interrupted_probe_is_cleaned_up_only_by_its_own_host(own_card: TokenHost, tmp_path: Path) -> None:
+    item = own_card.key("sign", usage="signature")
+    probed = [{"uri": own_card.store.uri(own_card.token), "pin": own_card.pin, "probe": True}]
+
+    def probe() -> dict:
+        return own_card.store.call("hsm_info", tokens=probed, state_dir=str(own_card.state))
+
+    def list_private_keys() -> str:
+        return own_card.tool("--list-objects", "--type", "privkey").stdout
+
+    changes = list_changes(own_card, probe)
+    with cards.pulled_out(own_card.store, len(changes) // 4):
+        assert error_of(probe())[0] == "TokenError"
+
+    other_host = TokenHost(own_card.store, own_card.token, tmp_path / "other-state")
+    assert "is kept" in remove(other_host, item)["warnings"][0]
+    assert "keyops-unfinished" in list_private_keys()
+    remove(own_card, item)
+    assert "keyops-" not in list_private_keys()
+
+
 def test_a_card_that_is_pulled_out_while_keys_are_removed(tmp_path: Path) -> None:
     """It may keep an entry that leads to the next new key: whatever is removed later, that key stays."""
     with cards.myeid(tmp_path / "new") as store:
@@ -182,7 +203,7 @@ def test_a_card_that_is_pulled_out_while_keys_are_removed(tmp_path: Path) -> Non
             assert host.tool(*made).returncode == 0
             for dummy in range(2):
                 assert "results" in remove(host, old)
-                assert set(host.seen()) - {"keyops-removed"} == {"other"}
+                assert [label for label in host.seen() if not label.startswith("keyops-removed")] == ["other"]
             request = {"key": other["key"], "pin": host.pin, "usage": "signature", "require_receipt": False}
             answer = host.csr({**request, "path": str(tmp_path / f"{changes}.csr"), "subject": "CN=anna"})
             assert answer.get("changed"), answer

@@ -25,8 +25,8 @@ _AT_RANDOM = ""
 _DIE_AFTER_REMOVAL = """
 import itertools, os
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
-def destroy(item, real=key_pairs.destroy_object, counter=itertools.count(1)):
-    real(item)
+def destroy(item, label=None, real=key_pairs.destroy_object, counter=itertools.count(1)):
+    real(item, label)
     if next(counter) == {}:
         os._exit(9)
 key_pairs.destroy_object = destroy

@@ -5,7 +5,8 @@
 
 1. Find and lock each token, log in once, and read its objects in one pass.
 2. Remove what killed runs have left: unfinished copies, partial private keys (key_recovery was killed while the token
-   wrote one), public keys without a private key, and keys that are already replaced.
+   wrote one), public keys without a private key, and keys that are already replaced. A complete private key needs a
+   permit (destruction.py).
 3. Put signing keys only on tokens that pass the probe (see ``accept_findings``). Cards are not probed, since they would
    keep the test objects; each new key is tested instead.
 4. Generate all new keys as drafts: in the session, or under a temporary label. If the token cannot generate, wrap or
@@ -53,6 +54,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     RequestedKey,
     key_in_errors,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances, Reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
@@ -61,6 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
     certificates,
+    destruction,
     generation_checks,
     generation_options,
     shared_csrs,
@@ -75,7 +78,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import ur
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey, Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import UNFINISHED, TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe_cache import read_findings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapper
 
@@ -94,6 +97,7 @@ class TokenStorage(GeneratingStore):
         self._stored_csrs = StoredCsrs(context.state_dir)
         self._tokens = OpenTokens([], None)
         self._wrappers: dict[TokenFacts, Wrapper] = {}
+        self._draft_labels: dict[TokenFacts, str] = {}
         self._probe_findings: dict[TokenFacts, list[probe.Finding]] = {}
         self.warnings: list[str] = []
 
@@ -162,9 +166,9 @@ class TokenStorage(GeneratingStore):
 
     def _clean_up_killed_runs(self, token: OpenToken) -> None:
         """Destroy the unfinished objects, orphaned public keys and replaced keys that killed runs have left."""
-        self.warnings += token.remove_leftovers()
+        self.warnings += destruction.remove_leftovers(token)
         shared_csrs.remove_orphans(token)
-        private_ids = {item.object_id for item in token.objects if item.kind == "private_key"}
+        private_ids = {item.object_id for item in (*token.list_private_keys(None), *token.unproven_keys)}
         ids_by_label = {}
         for key in token.requested_keys:
             if key.uri.label:
@@ -176,33 +180,32 @@ class TokenStorage(GeneratingStore):
                 item, private_ids, ids_by_label[item.label]
             ):
                 obsolete.append(item)
-        for label in ids_by_label:
-            obsolete += self._find_replaced(token, label)
-
         for item in obsolete:
             key_pairs.destroy_object(item)
         token.objects = [item for item in token.objects if item not in obsolete]
 
-    def _find_replaced(self, token: OpenToken, label: str) -> list[TokenObject]:
-        """Return the old key objects with this label that an interrupted key replacement should have destroyed.
+        for label in ids_by_label:
+            self._finish_replacement(token, label)
 
-        A marker file identifies each old key. If no new key exists, remove the markers and return nothing.
-        """
-        keys = token.list_private_keys(label)
-        marked = [key for key in keys if key.key_id and os.path.lexists(self._get_marker_path(key.key_id))]
-        if len(keys) == len(marked):
-            for key in marked:
-                safe_files.remove(self._get_marker_path(str(key.key_id)))
-            return []
-
-        replaced = []
-        for key in marked:
-            token_key_match.require_match(key)
-            pair = token.get_pair(key)
-            replaced.append(pair.private)
-            if pair.public is not None:
-                replaced.append(pair.public)
-        return replaced
+    def _finish_replacement(self, token: OpenToken, label: str) -> None:
+        """Destroy the old key with this label that an interrupted replacement has left, if its new key is there."""
+        keys = [key for key in token.list_private_keys(label) if key.key_id]
+        marked = [key for key in keys if os.path.lexists(self._get_marker_path(str(key.key_id)))]
+        unmarked = [key for key in keys if key not in marked]
+        for old in marked:
+            marker_path = self._get_marker_path(str(old.key_id))
+            new_key_id = safe_files.read_file(marker_path).decode(errors="replace")  # empty up to release 1.2.0
+            new_keys = [key for key in unmarked if new_key_id in ("", key.key_id)]
+            # The marker records that the operator has asked, with regenerate, to exchange these two keys.
+            permit = key_removal.grant(str(old.key_id), Circumstances(is_named=bool(new_keys)))
+            if permit is not None:
+                token_key_match.require_match(new_keys[0])
+                token_key_match.require_match(old)
+                pair = token.get_pair(old)
+                destruction.destroy_key(token, permit, pair)
+                token.objects = [item for item in token.objects if item not in (pair.private, pair.public)]
+        for old in marked:
+            safe_files.remove(self._get_marker_path(str(old.key_id)))
 
     def _get_marker_path(self, key_id: str) -> str:
         """Return the path of the file that marks a token key as being replaced, so that a later run may destroy it."""
@@ -394,6 +397,7 @@ class TokenStorage(GeneratingStore):
             unwraps=options.unwrap,
             accepted=options.accept_findings,
             sealed=options.sealed,
+            draft_label=self._reserve_draft_label(token, cleanup),
         )
 
         with key_in_errors(spec.key):
@@ -408,6 +412,13 @@ class TokenStorage(GeneratingStore):
                 # A trial, which fails if the key could not be archived.
                 self._get_wrapper(token).wrap(draft.private, repr(options.uri.label))
         return draft
+
+    def _reserve_draft_label(self, token: OpenToken, cleanup: contextlib.ExitStack) -> str:
+        """Return a noted temporary label. Drafts in a session share one, since only their copies come into use."""
+        if token.facts not in self._draft_labels or not token.can_copy_objects:
+            reservation = token.notes.reserve_label(UNFINISHED, Reason.NEVER_USED)
+            self._draft_labels[token.facts] = cleanup.enter_context(reservation)
+        return self._draft_labels[token.facts]
 
     def _get_wrapper(self, token: OpenToken) -> Wrapper:
         """Return the helper that wraps this token's keys, creating it on first use."""
@@ -436,8 +447,10 @@ class TokenStorage(GeneratingStore):
                 marker_path = self._get_marker_path(old.facts.key_id)
                 safe_files.create_private_directory(self._state_dir)
                 safe_files.create_private_directory(os.path.dirname(marker_path))
-                safe_files.replace(safe_files.NewFile(marker_path, b""))
+                safe_files.replace(safe_files.NewFile(marker_path, draft.key_id.encode()))
             pair = draft.keep()
+            if isinstance(draft, CardDraft):  # This very object comes into use, and its first label may return.
+                self._get_open_token(decision.spec).notes.remove(draft.new.draft_label)
             if old is not None:
                 self._destroy_existing_key(decision)
                 safe_files.remove(self._get_marker_path(old.facts.key_id))
@@ -448,7 +461,7 @@ class TokenStorage(GeneratingStore):
         with key_in_errors(decision.spec.key):
             permit = decision.required_permit
             old = decision.required_key
-            key_removal.destroy_on_token(permit, old.facts, get_pair(old))
+            destruction.destroy_key(self._get_open_token(decision.spec), permit, get_pair(old))
             shared_csrs.remove_orphans(self._get_open_token(decision.spec))
         self._stored_csrs.remove(old.facts.key_id)
 

@@ -118,7 +118,7 @@ def check_label_and_id(token: OpenToken, uri: TokenUri) -> None:
         return
     if token.list_private_keys(uri.label):
         raise KeyExists("a key with a given id cannot be replaced, since both would have it; give another id=")
-    for other in token.objects:
+    for other in (*token.objects, *token.unproven_keys):
         if other.object_id == uri.object_id.hex() and other.kind.endswith("_key"):
             raise KeyExists(f"the id belongs to the object {other.label!r} on the token; give another")
 

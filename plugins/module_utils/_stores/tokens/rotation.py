@@ -52,7 +52,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_successor_name,
     normalize,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates, switch_notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
+    certificates,
+    destruction,
+    switch_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     key_pairs,
     leftovers,
@@ -184,7 +188,7 @@ class TokenRotation(RotatingStore):
         item = rotation.item
         token = self._get_token(rotation)
         if token.leftovers:  # an interrupted switch can leave a second object with a key's ID, which Java refuses
-            warnings += token.remove_leftovers()
+            warnings += destruction.remove_leftovers(token)
             token.read_objects(in_full=True)
 
         found = certificate_files.read_key_certificates(item["certificate"], switch.key_id, None)
@@ -201,7 +205,7 @@ class TokenRotation(RotatingStore):
         token = self._get_token(rotation)
         pair = self._get_pair(rotation, key.location, key.facts.key_id)
         certificates.remove(token, pair.private)
-        key_removal.destroy_on_token(permit, key.facts, pair)
+        destruction.destroy_key(token, permit, pair)
         token.read_objects(in_full=True)
 
     def _get_token(self, rotation: Rotation) -> OpenToken:
@@ -278,23 +282,29 @@ class TokenRotation(RotatingStore):
             _remove_orphaned_public_key(token, key_id, old_label)
 
     def _move_pair(self, rotation: Rotation, switch: PendingSwitch, pair: Pair, new_label: str) -> None:
-        """Relabel one copy of a key pair, or destroy it if another copy has the new label.
+        """Relabel one copy of a key pair, or destroy it if a working copy has the new label.
 
         A signing key that cannot be relabelled is destroyed too, if the new key works.
         """
         token = self._get_token(rotation)
-        if _find_pair(token, str(pair.private.key_id), new_label) is not None:
-            key_pairs.destroy(pair)  # the same key stays under its new label
+        key_id = str(pair.private.key_id)
+        copy = _find_pair(token, key_id, new_label)
+        if copy is not None:
+            destruction.destroy_duplicate(pair, copy.private)
         elif renaming.find_obstacle(pair.private, token.can_copy_objects) is None:
             facts = token_facts.read_facts(pair.private)
             spec = renaming.RenameSpec(
                 pair, str(facts.bound_usage), facts.algorithm, new_label, token_key_match.prove_match
             )
-            renaming.rename(token.session, token.facts.label, token.can_copy_objects, spec)
+            renaming.apply_label(token.session, token.facts.label, token.can_copy_objects, spec)
+            if token.can_copy_objects:
+                token.read_objects(in_full=True)
+                copy = self._get_pair(rotation, uri.rename(rotation.location, new_label), key_id)
+                destruction.destroy_duplicate(pair, copy.private)
         elif _only_signs(pair.private):
             token_key_match.prove_match(self._get_pair(rotation, rotation.location, switch.key_id).private)
             permit = self._require_permit(rotation, pair.private)
-            key_removal.destroy_on_token(permit, token_facts.read_facts(pair.private), pair)
+            destruction.destroy_key(token, permit, pair)
         token.read_objects(in_full=True)
 
 
