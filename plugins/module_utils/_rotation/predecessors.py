@@ -3,7 +3,8 @@
 
 """Describe the predecessors of a rotated key, and assess whether each may have encrypted data.
 
-A key that no rotation on this host has recorded as replaced (replaced_keys.py) is reported and left alone.
+A key that no rotation on this host has recorded as replaced (replaced_keys.py) is reported and left alone. On a
+shared HSM, the controller looks for another host's rotation (plugin_utils/_rotation/inherited_keys.py).
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
@@ -32,3 +32,13 @@ def read_item(item: object) -> SharedKey | None:
     if not location.capabilities.can_be_shared_by_hosts:
         return None
     return SharedKey(str(item["shared_hsm"]), location.identity)
+
+
+def read_items(items: Iterable[object]) -> set[SharedKey]:
+    """Return the shared keys that these items name, whatever their ``state``."""
+    return {key for key in map(read_item, items) if key}
+
+
+def identify_key_in_use(location: str) -> str:
+    """Return the identity of the key in use that a location belongs to, as itself, its successor or a predecessor."""
+    return KeyLocation.parse(KeyLocation.parse(location).without_rotation_suffix).identity

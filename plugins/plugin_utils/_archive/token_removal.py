@@ -9,7 +9,8 @@ stays as it is if:
 
 1. The vault is known to be rolled back or migrated, and so may lack a user.
 2. Another host in service is known to have the key on any token (token_users.py).
-3. It is to be removed, and a former user in service still declares it with ``shared_hsm``.
+3. It is to be removed, and another host in service declares its label on the same shared HSM. That host need not be
+   provisioned. It owns the label's whole history, except for the predecessors that it has given up.
 
 A rotation has two exceptions to the second rule (_rotation/switch_guard.py).
 """
@@ -28,11 +29,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, run_logins
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _MAX_NAMED_HOSTS = 10
@@ -111,23 +113,42 @@ class Obstacle:
         )
 
 
+@dataclass(frozen=True)
+class Declarations:
+    """What the inventory declares with ``shared_hsm``, for the third rule.
+
+    Attributes:
+        own: The shared keys of the host that removes keys, including those with ``state: absent``.
+        covers_successors: Whether a successor stays too. Otherwise any sharer may discard it.
+    """
+
+    own: Collection[SharedKey]
+    read_shared_keys: ReadSharedKeys
+    covers_successors: bool = False
+
+    def select_own(self, location: str) -> set[SharedKey]:
+        """Return the host's shared keys to whose history a location belongs."""
+        identities = _list_identities(location)
+        return {key for key in self.own if key.identity in identities}
+
+
 def find_obstacles(
     vault: Vault | None,
     leaving: Collection[str],
     inventory_hosts: Collection[str],
     keys: Mapping[str, str],
-    read_shared_keys: ReadSharedKeys | None = None,
+    declarations: Declarations | None = None,
     check_mode: bool = False,
 ) -> dict[str, Obstacle]:
     """Return, by location, the obstacle for each of these keys that may be neither destroyed nor relabelled.
 
     Args:
         leaving: The hosts that give the keys up.
-        keys: The key IDs by location. Successors, and keys that hosts cannot share, are ignored.
-        read_shared_keys: Given for a removal, to which the third rule applies.
+        keys: The key IDs by location. Keys that hosts cannot share are ignored, and by default successors too.
+        declarations: Given for a removal, to which the third rule applies.
         check_mode: Whether the hosts that would have given a key up earlier in this run no longer count.
     """
-    shareable = {location: key_id for location, key_id in keys.items() if token_users.is_tracked(location)}
+    shareable = {location: key_id for location, key_id in keys.items() if _is_guarded(location, declarations)}
     if vault is None or not shareable:
         return {}
     banned = bans.find(vault, shareable.values())
@@ -144,15 +165,53 @@ def find_obstacles(
     users = token_users.find(vault, set(guarded.values()), inventory_hosts)  # 2
     obstacles = {}
     for location, key_id in guarded.items():
-        others = users[key_id].difference(leaving)
-        if check_mode:
-            others -= _read_predicted_leavers(key_id)
-        if not others and read_shared_keys:  # 3
-            others = token_users.find_declaring(vault, key_id, location, read_shared_keys).difference(leaving)
+        gone = {*leaving, *_read_predicted_leavers(key_id)} if check_mode else set(leaving)
+        others = users[key_id] - gone
+        if not others and declarations:  # 3; only a key's last known user reads the other hosts' variables
+            others = _find_declaring(vault, location, key_id, set(inventory_hosts) - gone, declarations)
         if others:
             unlisted = others.difference(inventory_hosts)
             obstacles[location] = Obstacle(location, key_id, tuple(sorted(others)), tuple(sorted(unlisted)))
     return obstacles
+
+
+def _is_guarded(location: str, declarations: Declarations | None) -> bool:
+    if token_users.is_tracked(location):
+        return True
+    return bool(declarations and declarations.covers_successors and declarations.select_own(location))
+
+
+def _list_identities(location: str) -> set[str]:
+    """Return the identities under which an item declares a location: its own, and that of its key in use."""
+    return {KeyLocation.parse(location).identity, hsm_keys.identify_key_in_use(location)}
+
+
+def _find_declaring(vault: Vault, location: str, key_id: str, hosts: set[str], declarations: Declarations) -> set[str]:
+    """Return those of the hosts that are in service, and whose items with ``shared_hsm`` cover this key.
+
+    A host that has ever had the key counts whatever it calls the HSM.
+    """
+    own = declarations.select_own(location)
+    identities = _list_identities(location)
+    former_users = token_users.read_users(vault, [key_id])[key_id]
+    candidates = hosts if own else hosts & former_users
+
+    declaring = set()
+    for host in candidates:
+        for key in declarations.read_shared_keys(host):
+            is_same_label = key in own or (host in former_users and key.identity in identities)
+            if is_same_label and not _has_given_up_predecessor(vault, host, key, location):
+                declaring.add(host)
+    states = host_states.read_all(vault, declaring)
+    return {host for host in declaring if not states[host].is_out_of_service}
+
+
+def _has_given_up_predecessor(vault: Vault, host: str, declared: SharedKey, location: str) -> bool:
+    """Return whether a host has given up a predecessor of its key. One that has left and returns starts anew."""
+    identity = KeyLocation.parse(location).identity
+    if identity == declared.identity or token_users.has_given_up(vault, host, declared.identity):
+        return False
+    return token_users.has_given_up(vault, host, identity)
 
 
 def predict_leaving(host: str, key_ids: Iterable[str]) -> None:

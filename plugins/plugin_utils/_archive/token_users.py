@@ -24,7 +24,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import sp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     KeyLocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     key_holders,
     location_notes,
@@ -111,12 +110,11 @@ def read_key_ids(vault: Vault, host: str, identity: str) -> list[str]:
     return [key_id for key_id in key_ids if key_id and isinstance(key_id, str)]
 
 
-def find_declaring(vault: Vault, key_id: str, location: str, read_shared_keys: ReadSharedKeys) -> set[str]:
-    """Return the hosts in service that have ever recorded a key, and still declare its location as shared."""
-    identity = KeyLocation.parse(location).identity
-    states = host_states.read_all(vault, _read_users(vault, [key_id])[key_id])
-    in_service = [host for host, state in states.items() if not state.is_out_of_service]
-    return {host for host in in_service if any(key.identity == identity for key in read_shared_keys(host))}
+def has_given_up(vault: Vault, host: str, identity: str) -> bool:
+    """Return whether a host has had a key at the location with this identity, and has none there now."""
+    recorded = read_recorded(vault, [host])[host]
+    key_ids = {key_id for location, key_id in recorded.items() if KeyLocation.parse(location).identity == identity}
+    return key_ids == {""}
 
 
 def _read_tables(vault: Vault, hosts: Iterable[str]) -> dict[str, journal.Table]:
@@ -135,7 +133,7 @@ def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str
     candidates = _list_holders(vault, key_ids, inventory_hosts)
     candidates.update(registered)
     candidates.update(host for _key_id, host in certified)
-    for hosts in _read_users(vault, key_ids).values():
+    for hosts in read_users(vault, key_ids).values():
         candidates.update(hosts)
 
     states = host_states.read_all(vault, candidates)
@@ -168,7 +166,7 @@ def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str
 
 def select_ever_used(vault: Vault, host: str, key_ids: Iterable[str]) -> set[str]:
     """Return those of the keys that a host has ever recorded, even if it has given them up."""
-    return {key_id for key_id, hosts in _read_users(vault, key_ids).items() if host in hosts}
+    return {key_id for key_id, hosts in read_users(vault, key_ids).items() if host in hosts}
 
 
 def select_successors(keys: Iterable[str], locations: Iterable[str]) -> list[str]:
@@ -226,7 +224,7 @@ def _list_holders(vault: Vault, key_ids: Collection[str], inventory_hosts: Colle
     return holders
 
 
-def _read_users(vault: Vault, key_ids: Iterable[str]) -> dict[str, set[str]]:
+def read_users(vault: Vault, key_ids: Iterable[str]) -> dict[str, set[str]]:
     """Return, by key ID, the hosts that have ever recorded the key."""
     users = {}
     for key_id, contents in numbered.read(vault, paths.token_user, key_ids).items():
@@ -237,7 +235,7 @@ def _read_users(vault: Vault, key_ids: Iterable[str]) -> dict[str, set[str]]:
 
 def _add_user(vault: Vault, host: str, key_ids: Collection[str]) -> None:
     content = notes.dump(_USER_FORMAT, host=host)
-    unnoted = [key_id for key_id, hosts in _read_users(vault, key_ids).items() if host not in hosts]
+    unnoted = [key_id for key_id, hosts in read_users(vault, key_ids).items() if host not in hosts]
     numbered.add(vault, paths.token_user, dict.fromkeys(unnoted, lambda _number: content))
 
 

@@ -34,7 +34,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    KeyLocation,
+    build_predecessor_name,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
@@ -137,6 +140,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Any) -> HostSur
         if item.get("key"):
             path = host_rows.read_text(item.get("key")) or ""
             declared_by_path[path] = _read_declared_key(item)
+    shared_paths = [path for path, item in declared_by_path.items() if item.get("shared_hsm")]
 
     def read_location(row: protocol.Row) -> Location:
         """Parse an entry of the ``results`` of private_key_info."""
@@ -145,7 +149,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Any) -> HostSur
         key = _read_key(name, row, certificates_by_key, declared_by_path, installed)
         if row.get("key_id") and not key.key_id:
             reader.malformed_count += 1
-        kept_file = kept.get((key.path, key.key_id))
+        kept_file = kept.get((key.path, key.key_id)) or _find_shared_predecessor(key, shared_paths)
         if kept_file is None or kept_file.kind == protocol.PUBLIC_FILE or key.declared:
             return key
         item = _resolve_numeric_owner(declared_by_path.get(kept_file.key or "", _UNDECLARED), row)
@@ -179,6 +183,19 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Any) -> HostSur
         public_keys=public_keys or {},
         volumes=volumes,
     )
+
+
+def _find_shared_predecessor(key: ObservedKey, shared_paths: Iterable[str]) -> _KeptFile | None:
+    """Recognize a predecessor on a shared HSM, of which a host that has joined later has no record."""
+    if key.is_in_file or key.key_id is None:
+        return None
+    for path in shared_paths:
+        location = KeyLocation.parse(path)
+        name = build_predecessor_name(location.kind.get_name(path), key.key_id)
+        is_on_its_token = KeyLocation.parse(location.store_identity).selects(key.path)
+        if is_on_its_token and location.kind.get_name(key.path) == name:
+            return _KeptFile(path=key.path, kind=protocol.PREDECESSOR, key_id=key.key_id, key=path)
+    return None
 
 
 def _read_kept_file(row: protocol.KeptFileRow) -> _KeptFile:

@@ -21,8 +21,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys, shared_hsm_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    location_notes,
+    signing_register,
+    token_users,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
@@ -173,7 +177,7 @@ def _find_sharers(
         if certificate.host not in in_service or (certificate.key_id, certificate.host) in replaced:
             continue
         shared_key = host.on_shared_hsms.get(certificate.key_id)
-        if not (shared_key and shared_hsm_keys.has_given_up(vault, certificate.host, shared_key)):
+        if not (shared_key and token_users.has_given_up(vault, certificate.host, shared_key.identity)):
             sharers.setdefault(certificate.key_id, set()).add(certificate.host)
     for host_name, expected_keys in location_notes.find_expected_by_host(vault, in_service).items():
         if host_name in in_service:

@@ -57,10 +57,10 @@ class KeyToRemove:
         return is_predecessor and self.declared.path in kept and not self.is_waived
 
     def may_be_another_hosts(self, shared: Collection[str], host_key_ids: Collection[str]) -> bool:
-        """Return whether another host may need this successor or predecessor of one of the ``shared`` keys."""
+        """Return whether an unknown user may need this successor or predecessor of one of the ``shared`` keys."""
         is_proven = self.key.key_id in host_key_ids and not KeyLocation.parse(self.key.path).is_successor
         is_own = self.key.is_named or self.key.kept_as == PREDECESSOR or is_proven
-        return self.declared.path in shared and not is_own
+        return self.declared.path in shared and self.key.path not in shared and not is_own
 
     def build_row(self) -> Row:
         """Return the entry of the module's ``results`` that tells the playbook to remove this key from a retiring host.

@@ -12,9 +12,9 @@ That a host uses a key is only its word. The key counts as the host's if, in add
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
@@ -36,20 +36,13 @@ def find(
 
     found = {}
     for key_id, prover, location in _list_proofs(vault, survey, claimed):
-        shared_key = declared.get(_identify(location))  # 1
+        shared_key = declared.get(hsm_keys.identify_key_in_use(location))  # 1
         if shared_key is None:
             continue
-        owners = users[key_id] if has_given_up(vault, prover, shared_key) else {prover}
+        owners = users[key_id] if token_users.has_given_up(vault, prover, shared_key.identity) else {prover}
         if all(shared_key in read_shared_keys(owner) for owner in owners):  # 2
             found[key_id] = shared_key
     return found
-
-
-def has_given_up(vault: Vault, host: str, shared_key: SharedKey) -> bool:
-    """Return whether a host has had a key at the shared location, and has none there now."""
-    recorded: Mapping[str, str] = token_users.read_recorded(vault, [host])[host]
-    key_ids = {key_id for text, key_id in recorded.items() if KeyLocation.parse(text).identity == shared_key.identity}
-    return key_ids == {""}
 
 
 def _list_proofs(vault: Vault, survey: Survey, key_ids: set[str]) -> Iterable[tuple[str, str, str]]:
@@ -59,8 +52,3 @@ def _list_proofs(vault: Vault, survey: Survey, key_ids: set[str]) -> Iterable[tu
     for key_id in key_ids & survey.keys.keys():
         for record in survey.keys[key_id].key.revisions:
             yield key_id, record.host, record.place
-
-
-def _identify(location: str) -> str:
-    """Return the identity of the key in use that a location belongs to."""
-    return KeyLocation.parse(KeyLocation.parse(location).without_rotation_suffix).identity

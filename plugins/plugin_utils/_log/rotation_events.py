@@ -9,11 +9,17 @@ The notes on replaced keys are cheaper to read, but the duty restorer has no acc
 
 from __future__ import annotations
 
+import bisect
+import datetime
 import re
+from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
+_EVENTS_PER_BATCH = 50
 _REPLACEMENT = re.compile(r"replaces ([0-9a-f]{64}): ")
 _ROTATIONS = event_index.Selection(
     "rotate",
@@ -36,3 +42,25 @@ def read_replaced_keys(vault: Vault) -> dict[str, set[str]]:
             if match := _REPLACEMENT.search(text):
                 replaced.setdefault(key_id, set()).add(match[1])
     return replaced
+
+
+def find_replacement_time(vault: Vault, key_id: str, not_before: datetime.datetime | None) -> str | None:
+    """Return when any host first logged that it has replaced a key, or None. The search begins at ``not_before``."""
+
+    def is_recent(number: int) -> bool:
+        return not_before is None or all(times.parse(event.time) >= not_before for event in _read(vault, [number]))
+
+    numbers = range(1, event_log.read_head(vault).number + 1)
+    first_recent = bisect.bisect_left(numbers, True, key=is_recent)
+    for start in range(first_recent, len(numbers), _EVENTS_PER_BATCH):
+        events = _read(vault, numbers[start : start + _EVENTS_PER_BATCH])
+        for event in filter(_ROTATIONS.selects, events):
+            if any(key_id in _REPLACEMENT.findall(text) for _new_id, text in event.keys):
+                return event.time
+    return None
+
+
+def _read(vault: Vault, numbers: Iterable[int]) -> Iterable[event_statement.Event]:
+    """Return the valid events with these numbers, in order."""
+    contents = vault.read(map(paths.event, numbers))
+    return event_statement.parse_all(contents[path] for path in sorted(contents))

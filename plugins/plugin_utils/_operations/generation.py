@@ -381,37 +381,16 @@ def _find_keys_to_leave(job: Generation, on_tokens: Mapping[str, str]) -> dict[s
         declared = [*(item["key"] for item in job.items), *job.placement.other_locations]
         token_users.record(host.vault, host.name, dict.fromkeys(absent.intersection(on_tokens), ""), declared)
 
+    own = hsm_keys.read_items(job.items).union(host.read_shared_keys(host.name))
+    declarations = token_removal.Declarations(own, host.read_shared_keys)
     obstacles = token_removal.find_obstacles(
-        host.vault, [host.name, *job.retiring], host.all_names, on_tokens, host.read_shared_keys, host.check_mode
+        host.vault, [host.name, *job.retiring], host.all_names, on_tokens, declarations, host.check_mode
     )
     for location, obstacle in obstacles.items():
         if obstacle.stale:
             raise obstacle.stale
         if location not in absent:
             raise obstacle.explain_refusal()
-    if not job.retiring:  # a retirement refuses a vault that does not know its host
-        unguarded = {location: on_tokens[location] for location in absent.intersection(on_tokens) - obstacles.keys()}
-        obstacles.update(_find_declared_sharers(job, unguarded))
-    return obstacles
-
-
-def _find_declared_sharers(job: Generation, keys: Mapping[str, str]) -> dict[str, token_removal.Obstacle]:
-    """Return, by location, an obstacle for each of these keys that another host in service declares as shared.
-
-    A mistyped vault knows no users. Only the host that seems to be a key's last user reads the others' variables.
-    """
-    host = job.host
-    obstacles = {}
-    for item in job.items:
-        shared_key = hsm_keys.read_item(item)
-        key_id = keys.get(item["key"])
-        if host.vault is None or shared_key is None or key_id is None or bans.find(host.vault, [key_id]):
-            continue
-        sharers = [name for name in host.all_names if name != host.name and shared_key in host.read_shared_keys(name)]
-        states = host_states.read_all(host.vault, sharers)
-        in_service = sorted(name for name in sharers if not states[name].is_out_of_service)
-        if in_service:
-            obstacles[item["key"]] = token_removal.Obstacle(item["key"], key_id, tuple(in_service))
     return obstacles
 
 

@@ -63,6 +63,15 @@ def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) 
     return KeyRecords(generation_times, archived, bans.read_times(vault, sealed_keys))
 
 
+def read_first_time(vault: Vault, key_id: str) -> datetime.datetime | None:
+    """Return when any host first archived or registered a key, or None. No later record changes that time."""
+    for revision in records.read_revisions(vault, [key_id])[key_id]:
+        if isinstance(revision, Record):
+            return times.parse(revision.created)
+    path = paths.signing_key(key_id)
+    return _read_registered_time(vault.read([path]).get(path))
+
+
 def _find_archived_time(
     revisions: Iterable[records.RevisionOrProblem], host: str, sealed_key: str | None
 ) -> datetime.datetime | None:

@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     fresh_successors,
+    inherited_keys,
     key_plans,
     key_records,
     old_ca_keys,
@@ -166,6 +167,7 @@ def plan_all(
     keys = [replace(key, sharers=_omit_declared(key, key.sharers, read_shared_keys)) for key in keys]
     keys = _mark_revoked(keys, vault)  # first, because it refuses a malformed certificate
     keys = _add_noted_issuers(keys, vault)
+    keys, records = _add_inherited_times(keys, records, criteria, vault)
     keys = [replace(key, row=old_ca_keys.mark_predecessors(key.row, is_issuer)) for key in keys]
     planned = [_plan(key, records, None, criteria) for key in keys]
     planned = [_protect_ca(key, records, criteria, is_issuer) for key in planned]
@@ -191,6 +193,23 @@ def plan_all(
             undeclared = _omit_declared(key.inspected, sharers[str(key.row["key_id"])], read_shared_keys)
             planned[index] = _plan(key.inspected, records, undeclared, criteria)
     return planned
+
+
+def _add_inherited_times(
+    keys: Sequence[InspectedKey], records: KeyRecords, criteria: Criteria, vault: Vault | None
+) -> tuple[Sequence[InspectedKey], KeyRecords]:
+    """Date the predecessors that other hosts have replaced on a shared HSM, if this run could remove any."""
+    if vault is None or not (criteria.keep or criteria.policy or criteria.compromised):
+        return keys, records
+    dated = []
+    generation_times = dict(records.generation_times)
+    for key in keys:
+        row = key.row
+        if key.item["shared_hsm"]:
+            generation_times.update(inherited_keys.read_generation_times(vault, row["old"]))
+            row = {**row, "old": [inherited_keys.add_replacement_time(vault, old) for old in row["old"]]}
+        dated.append(replace(key, row=row))
+    return dated, replace(records, generation_times=generation_times)
 
 
 def _protect_ca(

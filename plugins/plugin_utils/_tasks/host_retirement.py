@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_removal, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
@@ -166,7 +166,9 @@ def _plan_host(
     selection.staying += [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
     keys_to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
     locations = {item.key.path: item.key.key_id for item in keys_to_remove if item.key.key_id}
-    shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations, task.read_shared_keys)
+    own = hsm_keys.read_items(declared if isinstance(declared, list) else ()).union(task.read_shared_keys(host))
+    declarations = token_removal.Declarations(own, task.read_shared_keys, covers_successors=True)
+    shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations, declarations)
     on_shared_hsms = shared_hsm_keys.find(task.vault, survey, host, task.hosts, task.read_shared_keys)
     successors = _find_shared_successors(keys_to_remove, shared, on_shared_hsms.keys())
     keys_to_remove = [item for item in keys_to_remove if item.key.path not in successors]
@@ -188,7 +190,8 @@ def _plan_host(
     others = set(task.hosts) - {host}
     retiring = ending_keys.RetiringHost(host, proven, present, others, states.keys() - {host}, on_shared_hsms)
     keys = ending_keys.classify(task.vault, survey, retiring)
-    keys = replace(keys, ending=keys.ending - ca_ids - {successor.key_id for successor in successors.values()})
+    left_to_sharers = {obstacle.key_id for path, obstacle in shared.items() if declarations.select_own(path)}
+    keys = replace(keys, ending=keys.ending - ca_ids - left_to_sharers)
     key_notes.add_certificates(task.vault, host_keys.list_certificates(search, keys.ending))
 
     plan.keys_to_remove += keys_to_remove

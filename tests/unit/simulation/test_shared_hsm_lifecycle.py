@@ -15,11 +15,12 @@ import pytest
 from cryptography import x509
 from simulation import pki
 from simulation.faults import Fault
-from simulation.hosts import SERVED_TOKEN_KEYS, TOKEN_DECRYPTION_KEY, TOKEN_TLS_KEY
+from simulation.hosts import SERVED_TOKEN_KEYS, TOKEN_CA_KEY, TOKEN_DECRYPTION_KEY, TOKEN_TLS_KEY
 from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.tokens import Token
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
 
@@ -485,6 +486,134 @@ def test_former_user_that_still_declares_the_key_keeps_it(simulation):
 
     cluster.run("retire_host", keyops_host="host1", keyops_reason="old")
     assert cluster.read_keys() == {cluster.name: key_id}
+
+
+def retire(cluster, host):
+    """Retire a host after a preview, which must announce removals only if they happen. Return the report."""
+    keys = cluster.read_keys()
+    preview = cluster.run("retire_host", check_mode=True, keyops_host=host.name, keyops_reason="old")
+    outcome = cluster.run("retire_host", keyops_host=host.name, keyops_reason="old")
+    assert ("Would be removed" in preview.screen) == (cluster.read_keys() != keys)
+    cluster.world.hosts.remove(host)
+    return outcome.screen
+
+
+def join_after_rotation(simulation):
+    """Rotate the decryption key of one host, and declare a second host 20 days later. Return the old key's ID too."""
+    cluster = Cluster(simulation, TOKEN_DECRYPTION_KEY, size=1)
+    key_id = cluster.provision()
+    simulation.world.clock.advance(days=10)
+    cluster.run("rotate", keyops_rotate_key_ids=[key_id])
+    simulation.world.clock.advance(days=20)
+    cluster.add_host()
+    return cluster, key_id
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("name", [TOKEN_CA_KEY, *SERVED_TOKEN_KEYS])
+def test_host_that_is_not_provisioned_keeps_the_key(simulation, name):
+    cluster = Cluster(simulation, name, size=1)
+    key_id = cluster.provision()
+    new = cluster.add_host()
+    cluster.set_options(destroy_unarchived=True)
+
+    report = retire(cluster, cluster.hosts[0])
+    assert "also in use on host2" in report and "Revoked:" not in report
+    assert cluster.provision() == key_id
+
+    retire(cluster, new)
+    assert cluster.read_keys() == {}
+
+
+@pytest.mark.full
+def test_label_on_another_hsm_keeps_no_key(simulation):
+    cluster = Cluster(simulation, TOKEN_CA_KEY, size=1)
+    cluster.provision()
+    cluster.set_options(destroy_unarchived=True)
+    cluster.add_host().items[cluster.name]["shared_hsm"] = "another"
+
+    retire(cluster, cluster.hosts[0])
+    assert cluster.read_keys() == {}
+
+
+@pytest.mark.full
+def test_host_that_is_not_provisioned_keeps_predecessor_and_successor(simulation):
+    cluster, _key_id = join_after_rotation(simulation)
+    item = cluster.hosts[0].items[cluster.name]
+    cluster.run("rotate", "host1", keyops_rotate_keep="0d")
+    item["issuer"] = False
+    cluster.run("rotate", "host1", keyops_rotate_key_ids=[cluster.read_keys()[cluster.name]])
+
+    report = retire(cluster, cluster.hosts[0])
+    assert len(cluster.read_keys()) == report.count("stays on the token") == 3
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.system
+@pytest.mark.parametrize("end", ["retention", "compromise", "retire_host", "new agents"])
+def test_late_host_inherits_the_old_key(simulation, end):
+    cluster, key_id = join_after_rotation(simulation)
+    cluster.provision()
+    retire(cluster, cluster.hosts[0])
+    assert not cluster.run("rotate", keyops_rotate_keep="21d").changed
+    assert key_id in cluster.read_keys().values()
+
+    if end == "new agents":
+        for agent in simulation.world.office.members[:2]:
+            simulation.world.office.replace(agent)
+        simulation.world.office.add_wrapping_keys()
+        assert "cannot recover it" in cluster.run("rotate", keyops_rotate_keep="19d").screen
+        cluster.run("archive")
+    if end == "compromise":
+        cluster.run("compromise", keyops_compromised_keys=[key_id], keyops_reason="stolen")
+    elif end == "retire_host":
+        retire(cluster, cluster.hosts[1])
+    else:
+        assert cluster.run("rotate", check_mode=True, keyops_rotate_keep="19d").changed
+        cluster.run("rotate", keyops_rotate_keep="19d")
+    assert list(cluster.read_keys()) == ([] if end == "retire_host" else [cluster.name])
+
+
+@pytest.mark.full
+def test_old_key_stays_until_the_late_host_agrees(simulation):
+    cluster, key_id = join_after_rotation(simulation)
+    cluster.provision()
+    cluster.hosts[1].items[cluster.name]["old_keys"] = "keep"
+    for check_mode in (True, False):
+        assert not cluster.run("rotate", check_mode=check_mode, keyops_rotate_keep="0d").changed
+    assert key_id in cluster.read_keys().values()
+
+    del cluster.hosts[1].items[cluster.name]["old_keys"]
+    assert not cluster.run("provision").changed
+    for check_mode in (True, False):
+        assert cluster.run("rotate", check_mode=check_mode, keyops_rotate_keep="0d").changed
+    assert list(cluster.read_keys()) == [cluster.name]
+    for playbook in ("provision", "audit", "status"):
+        assert "lost" not in cluster.run(playbook).screen.lower()
+
+
+@pytest.mark.full
+def test_old_key_is_removed_once_all_hosts_declare_it_absent(simulation):
+    cluster, key_id = join_after_rotation(simulation)
+    cluster.provision()
+    for host in cluster.hosts:
+        assert key_id in cluster.read_keys().values()
+        item = host.items[cluster.name]
+        location = KeyLocation.parse(item["key"]).locate_predecessor(key_id)
+        host.items["old"] = {"key": location, "pin": item["pin"], "usage": item["usage"], "state": "absent"}
+        cluster.run("provision")
+    assert list(cluster.read_keys()) == [cluster.name]
+
+
+@pytest.mark.full
+def test_audit_of_a_late_host_knows_that_the_old_key_is_replaced(simulation):
+    cluster, _key_id = join_after_rotation(simulation)
+    cluster.provision()
+    retire(cluster, cluster.hosts[0])
+
+    cluster.run("audit")
+    (path,) = simulation.world.directory.rglob("cbom.json")
+    assert '"deactivated"' in path.read_text()
 
 
 def test_option_requires_a_vault(simulation):

@@ -41,7 +41,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, RelayedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import require_wrapping_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal_token_key
@@ -52,7 +51,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_
     build_mac_input,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    TOKEN,
+    KeyLocation,
+    build_predecessor_name,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -96,7 +99,6 @@ class TokenKeys(SealingStore):
 
         self._keys = {item["key"]: _find_key_on_token(item, tokens.get_token(item["key"]), pool) for item in items}
         self._findings = _read_token_certificates(tokens)
-        self._state_dir = context.state_dir
         self._wrappers: dict[int, Wrapper] = {}
 
     def examine_key(self, item: KeyItem, missing_ok: bool) -> KeyFacts | None:
@@ -112,10 +114,18 @@ class TokenKeys(SealingStore):
         return self._findings
 
     def examine_predecessors(self, item: KeyItem, warnings: list[str]) -> Iterator[tuple[str, str]]:
-        """Yield the URI and key ID of each older key that this host recorded when rotating this key."""
-        location = KeyLocation.parse(item["key"])
-        for key_id in replaced_keys.read(self._state_dir, item["key"]):
-            yield location.locate_predecessor(key_id), key_id
+        """Yield the URI and key ID of each key with a predecessor's label, whichever host has replaced it."""
+        token = self._keys[item["key"]].token
+        location = TOKEN.locate_by_name(item["key"])
+        if token is None or location is None:
+            return
+        label = TOKEN.get_name(location)
+        key_ids = set()
+        for private in token.list_private_keys(None):
+            if private.key_id and private.label == build_predecessor_name(label, private.key_id):
+                key_ids.add(private.key_id)
+        for key_id in sorted(key_ids):
+            yield KeyLocation.parse(location).locate_predecessor(key_id), key_id
 
     def load_unsealable_key(self, item: KeyItem) -> object:
         """Return the item's key as a private key object; None if it is missing, or the token does not let it sign."""
