@@ -54,6 +54,7 @@
       when: not (keyops_strict | default(false) | bool)
 
     - name: Fail if the import is incomplete
-      ansible.builtin.fail:
-        msg: "{{ __keyops_imported.msg }}"
+      keyops.lifecycle.inventory_check:
+      vars:
+        __keyops_fails_with: "{{ [__keyops_imported] }}"
       when: __keyops_imported.error_class is defined

@@ -51,8 +51,11 @@
       when: (lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([])) != [] or keyops_tokens | default([]) != []
 
     - name: Fail if the host is unreachable
-      ansible.builtin.fail:
-        msg: "the host is unreachable: {{ __keyops_connection.msg | default('see above') }}"
+      keyops.lifecycle.inventory_check:
+      vars:
+        __keyops_fails_with:
+          - error_class: HostError
+            msg: "the host is unreachable: {{ __keyops_connection.msg | default('see above') }}"
       when: __keyops_connection is unreachable
 
     - name: Run the role

@@ -6,7 +6,8 @@
 - name: Record the cause for the summary
   ansible.builtin.import_tasks: record_failure.yml
 
-# Scripts read the cause from a host's last failure.
+# Scripts read error_class from a host's last failure, which ansible.builtin.fail cannot return.
 - name: Stop the hosts that have failed
-  ansible.builtin.fail:
-    msg: "{{ __keyops_host_failure }}"
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_fails_with: "{{ [dict(__keyops_host_error, msg=__keyops_host_failure)] }}"

@@ -7,3 +7,6 @@
   ansible.builtin.set_fact:
     __keyops_host_failure: >-
       {{ 'See the error above.' if ansible_failed_task.no_log | default(false) else ansible_failed_result.msg | default('See the error above.') }}
+    __keyops_host_error:
+      error_class: "{{ ansible_failed_result.error_class | default('') }}"
+      remedies: "{{ [] if ansible_failed_task.no_log | default(false) else ansible_failed_result.remedies | default([]) }}"

@@ -23,8 +23,9 @@
         __keyops_in_batches: true
 
     - name: Fail for the keys that have a problem
-      ansible.builtin.fail:
-        msg: "{{ keyops_rotation.msg }}"
+      keyops.lifecycle.inventory_check:
+      vars:
+        __keyops_fails_with: "{{ [keyops_rotation] }}"
       when: keyops_rotation.error_class is defined
   rescue:
     - name: Record the failure

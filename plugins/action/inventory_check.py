@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     guards,
     host_patterns,
     host_samples,
+    repeated_failures,
     required_hosts,
     variable_names,
 )
@@ -41,6 +42,8 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
+        if repeated_failures.REQUEST in self._variables:
+            return repeated_failures.join(evaluate(self._templar, self._variables, repeated_failures.REQUEST) or [])
         if self._variables.get(host_samples.REQUEST):
             if task.params["only_if_strict"]:
                 self._refuse_mistakes_if_strict(task)

@@ -37,6 +37,7 @@
   when: not (keyops_strict | bool)
 
 - name: Fail if a key is lost
-  ansible.builtin.fail:
-    msg: "{{ __keyops_archived.msg }}"
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_fails_with: "{{ [__keyops_archived] }}"
   when: __keyops_archived.error_class | default('') == 'KeyLost'

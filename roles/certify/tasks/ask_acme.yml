@@ -39,6 +39,7 @@
   rescue:
     - name: Record the failure, and continue with the other certificates and issuers
       ansible.builtin.set_fact:
+        __keyops_certify_class: "{{ __keyops_certify_class or ansible_failed_result.error_class | default('') }}"
         __keyops_certify_problems: >-
           {%- set problems = dict(__keyops_certify_problems) -%}
           {%- for found, reply in __keyops_uncertified | map('last') | zip_longest(__keyops_issued.results | default([]), fillvalue={})

@@ -9,5 +9,6 @@
     __keyops_certify_problems: >-
       {{ __keyops_certify_problems
          | combine(dict(__keyops_uncertified | map(attribute='1.key') | zip(__keyops_replies | map(attribute='error', default='')) | selectattr('1'))) }}
+    __keyops_certify_class: "{{ __keyops_certify_class or __keyops_replies | map(attribute='error_class', default='') | select | first | default('') }}"
   vars:
     __keyops_replies: "{{ __keyops_uncertified | map(attribute='1.request') | map('extract', __keyops_signed) | list }}"

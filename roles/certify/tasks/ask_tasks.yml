@@ -16,4 +16,5 @@
   rescue:
     - name: Record the failure, and continue with the other certificates and issuers
       ansible.builtin.set_fact:
+        __keyops_certify_class: "{{ __keyops_certify_class or ansible_failed_result.error_class | default('') }}"
         __keyops_certify_problems: "{{ __keyops_certify_problems | combine({__keyops_waiting_row.key: __keyops_user_failure}) }}"

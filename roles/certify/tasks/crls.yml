@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Renews the CRLs of the CAs on tokens and other hosts that keyops_keys uses. One host of the play asks each CA.
-# Sets __keyops_crl_problems, a list of messages, and does not fail the host.
+# Sets __keyops_crl_problems, a list of {msg, error_class}, and does not fail the host.
 - name: Renew the CRLs
   block:
     - name: Note which CAs this host uses
@@ -35,4 +35,6 @@
   rescue:
     - name: Record that the CRLs were not renewed
       ansible.builtin.set_fact:
-        __keyops_crl_problems: ["the CRLs were not renewed: {{ ansible_failed_result.msg | default('see the failed task') }}"]
+        __keyops_crl_problems:
+          - msg: "the CRLs were not renewed: {{ ansible_failed_result.msg | default('see the failed task') }}"
+            error_class: "{{ ansible_failed_result.error_class | default('') }}"

@@ -32,6 +32,7 @@
       ansible.builtin.set_fact:
         __keyops_certified: >-
           {{ __keyops_certified | default([]) + __keyops_installed_rows | selectattr('changed') | map(attribute='key') | list }}
+        __keyops_certify_class: "{{ __keyops_certify_class or __keyops_installed.error_class | default('') }}"
         __keyops_certify_problems: "{{ __keyops_certify_problems | combine(__keyops_task_problems, __keyops_row_problems) }}"
       vars:
         __keyops_installed_rows: "{{ __keyops_installed.certified.results | default([]) }}"

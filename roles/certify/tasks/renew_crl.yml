@@ -18,6 +18,8 @@
     __keyops_crl_replies: "{{ __keyops_crl_replies | default({}) | combine({__keyops_crl_renewal.ca: __keyops_crl_failures}) }}"
   vars:
     __keyops_crl_failures: "{{ [__keyops_crl_failure] if __keyops_crl_result.msg is defined else [] }}"
-    __keyops_crl_failure: >-
-      the CA {{ __keyops_ca.certificate }} on {{ __keyops_ca.host | default('the controller') }} cannot renew its CRL:
-      {{ __keyops_crl_result.msg | default('') }}
+    __keyops_crl_failure:
+      error_class: "{{ __keyops_crl_result.error_class | default('HostError') }}"
+      msg: >-
+        the CA {{ __keyops_ca.certificate }} on {{ __keyops_ca.host | default('the controller') }} cannot renew its CRL:
+        {{ __keyops_crl_result.msg | default('') }}

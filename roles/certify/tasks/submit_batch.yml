@@ -17,6 +17,9 @@
   ansible.builtin.set_fact:
     __keyops_batch_replies: >-
       {{ __keyops_batch_replies | combine(dict(__keyops_batch.requests | zip_longest(
-           __keyops_ca_result.results | default([]), fillvalue={'issued': none, 'error': __keyops_ca_failure}))) }}
+           __keyops_ca_result.results | default([]), fillvalue=__keyops_ca_failure))) }}
   vars:
-    __keyops_ca_failure: "the CA on {{ __keyops_ca.host | default('the controller') }} cannot sign: {{ __keyops_ca_result.msg | default('') }}"
+    __keyops_ca_failure:
+      issued: null
+      error_class: "{{ __keyops_ca_result.error_class | default('HostError') }}"
+      error: "the CA on {{ __keyops_ca.host | default('the controller') }} cannot sign: {{ __keyops_ca_result.msg | default('') }}"

@@ -8,6 +8,7 @@
 - name: Clear the problems of an earlier run of the role
   ansible.builtin.set_fact:
     __keyops_certify_problems: {}
+    __keyops_certify_class: ""  # of the first module that has failed
   when: __keyops_ca_round | default(0) == 0  # provision includes this file once for each level of CAs
 
 - name: Submit the CSRs of all hosts in one batch per CA
@@ -25,12 +26,15 @@
   when: __keyops_uncertified | length > 0
 
 - name: Fail for the keys that have a problem
-  ansible.builtin.fail:
-    msg: >-
-      {%- for cause, problems in __keyops_certify_problems.items() | list | groupby('1') -%}
-      {%- set keys = problems | map('first') | list -%}
-      {{ '' if keys[0] in __keyops_certified | default([]) else 'No certificate for ' }}{{ keys | join(', ') }}:
-      {{ cause }}{{ '' if loop.last else '. ' }}{%- endfor -%}
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_fails_with:
+      - error_class: "{{ __keyops_certify_class or 'IssuerRefused' }}"
+        msg: >-
+          {%- for cause, problems in __keyops_certify_problems.items() | list | groupby('1') -%}
+          {%- set keys = problems | map('first') | list -%}
+          {{ '' if keys[0] in __keyops_certified | default([]) else 'No certificate for ' }}{{ keys | join(', ') }}:
+          {{ cause }}{{ '' if loop.last else '. ' }}{%- endfor -%}
   when:
     - __keyops_certify_problems | length > 0
     - __keyops_defers_failure is undefined  # rotate fails at its own end

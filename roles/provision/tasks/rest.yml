@@ -43,6 +43,7 @@
           ansible.builtin.import_tasks: services.yml
 
 - name: Fail where a key is lost
-  ansible.builtin.fail:
-    msg: "{{ __keyops_provisioned.msg }}"
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_fails_with: "{{ [__keyops_provisioned] }}"
   when: __keyops_has_lost | bool

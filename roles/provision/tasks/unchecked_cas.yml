@@ -20,11 +20,14 @@
   ignore_unreachable: true
 
 - name: Fail for the keys whose CA is missing
-  ansible.builtin.fail:
-    msg: >-
-      {%- for found in __keyops_ca_files.results if not found.stat.exists | default(false) -%}
-      {%- set ca = found['__keyops_unchecked_ca'] -%}
-      No certificate for {{ ca.needed_by | join(', ') }}: the CA on {{ ca.host }} cannot sign:
-      {{ found.msg | default('the CA certificate ' ~ ca.certificate ~ ' does not exist: ' ~ ca.obstacle) }}{{ '' if loop.last else '. ' }}{%- endfor -%}
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_fails_with:
+      - error_class: "{{ 'HostError' if __keyops_ca_files is unreachable else 'FileMissing' }}"
+        msg: >-
+          {%- for found in __keyops_ca_files.results if not found.stat.exists | default(false) -%}
+          {%- set ca = found['__keyops_unchecked_ca'] -%}
+          No certificate for {{ ca.needed_by | join(', ') }}: the CA on {{ ca.host }} cannot sign:
+          {{ found.msg | default('the CA certificate ' ~ ca.certificate ~ ' does not exist: ' ~ ca.obstacle) }}{{ '' if loop.last else '. ' }}{%- endfor -%}
   register: __keyops_missing_cas
   when: false in __keyops_ca_files.results | map(attribute='stat.exists', default=false) | list

@@ -15,7 +15,12 @@
   rescue:
     - name: Note the failure
       ansible.builtin.set_fact:
-        __keyops_owner_failures: "{{ __keyops_owner_failures + [ansible_failed_result.msg] }}"
+        __keyops_owner_failures: "{{ __keyops_owner_failures + [__keyops_owner_failure] }}"
+      vars:
+        __keyops_owner_failure:
+          msg: "{{ ansible_failed_result.msg }}"
+          error_class: "{{ ansible_failed_result.error_class | default('') }}"
+          remedies: "{{ ansible_failed_result.remedies | default([]) }}"
   always:
     - name: Keep the result for the summary
       ansible.builtin.set_fact:

@@ -26,6 +26,7 @@
   when: keyops_exports | length > 0 and __keyops_on_cards | length > 0 and not ansible_check_mode
 
 - name: Fail for the keys that have a problem
-  ansible.builtin.fail:
-    msg: "{{ __keyops_problems | join('. ') }}"
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_fails_with: "{{ __keyops_problems }}"
   when: __keyops_problems | length > 0

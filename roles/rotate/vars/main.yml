@@ -10,4 +10,4 @@ __keyops_requests: "{{ keyops_rotation.progress.requests | default({'resumes': f
 __keyops_needs_pass: "{{ keyops_rotation.progress.needs_pass | default(false) }}"
 __keyops_renews_crls: "{{ keyops_rotation.progress.crls | default(false) }}"
 __keyops_problems: >-
-  {{ ([keyops_rotation.msg] if keyops_rotation.error_class is defined else []) + (__keyops_crl_problems if __keyops_renews_crls | bool else []) }}
+  {{ ([keyops_rotation] if keyops_rotation.error_class is defined else []) + (__keyops_crl_problems if __keyops_renews_crls | bool else []) }}

@@ -8,6 +8,7 @@
   when: __keyops_services.notification.down
 
 - name: Fail for the keys that the services do not have
-  ansible.builtin.fail:
-    msg: "{{ __keyops_services.msg }}"
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_fails_with: "{{ [__keyops_services] }}"
   when: __keyops_services.notification.errors | length > 0 and __keyops_rotation_round is undefined  # rotate fails at its own end

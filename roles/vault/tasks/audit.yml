@@ -19,13 +19,19 @@
     - __keyops_vault_audited.error_class | default('') not in ['DeclarativeOnly', 'VaultForbidden']
 
 - name: Show the required server configuration
-  ansible.builtin.fail:
-    msg: "{{ lookup('ansible.builtin.template', 'audit.hcl.j2') }}"
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_fails_with:
+      - error_class: DeclarativeOnly
+        msg: "{{ lookup('ansible.builtin.template', 'audit.hcl.j2') }}"
   when: __keyops_vault_audited.error_class | default('') == 'DeclarativeOnly'
 
 - name: Fail if the credential cannot list audit devices
-  ansible.builtin.fail:
-    msg: >-
-      This credential cannot list the server's audit devices, which are visible only in the root namespace. Use a credential of the root
-      namespace that may read sys/audit, or confirm with the server's administrator that a device exists and set keyops_vault_audit: false.
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_fails_with:
+      - error_class: VaultForbidden
+        msg: >-
+          This credential cannot list the server's audit devices, which are visible only in the root namespace. Use a credential of the root
+          namespace that may read sys/audit, or confirm with the server's administrator that a device exists and set keyops_vault_audit: false.
   when: __keyops_vault_audited.error_class | default('') == 'VaultForbidden'

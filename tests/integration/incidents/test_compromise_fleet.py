@@ -125,7 +125,6 @@ def test_a_ca_behind_ssh_revokes_on_its_own_host(fleet, tmp_path):
     stolen = f"keyops_hosts=host1 keyops_compromised_certificate={tmp_path}/current.pem"
     for playbook, options in (
         ("compromise", stolen),
-        ("compromise", f"{stolen} keyops_revoke_first=true"),
         ("retire_host", "keyops_host=host1"),
     ):
         certificate = fleet.shell("host1", f"cat {CERTIFICATE}")

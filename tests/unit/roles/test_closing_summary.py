@@ -64,3 +64,34 @@ def test_a_plain_failure_is_shown_unless_no_log_hides_it(tmp_path: Path) -> None
     summary, failed = run_playbook(tmp_path, "play.json", {name: {} for name in "abcd"})
     assert re.search("a: FAILED.*the cause.*b: FAILED.*error above.*c: FAILED.*error above", summary), summary
     assert "secret" not in summary and "d: FAILED" not in summary and failed == ["a", "b", "c"]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    "playbook",
+    ["archive", "deliver", "prepare", "provision", "recover", "recover_data", "request", "restore_host", "rotate"],
+)
+def test_the_failure_before_the_summary_has_the_class_of_its_cause(tmp_path: Path, playbook: str) -> None:
+    variables = {
+        "ansible_connection": "local",
+        "ansible_python_interpreter": sys.executable,
+        "keyops_host": "a",
+        "keyops_reason": "a test",
+        "keyops_vault": {"path": str(tmp_path / "vault.db"), "mistyped": True},
+        "keyops_state_dir": str(tmp_path / "state"),
+        "keyops_keys": [{"key": str(tmp_path / "mail.key"), "usage": "key_agreement"}],
+        "keyops_recovery_groups": [],
+        "keyops_exports": [{"path": str(tmp_path / "mail.p12")}],
+        "keyops_data_owner": "a",
+        "keyops_data_folder": str(tmp_path / "data"),
+        "keyops_data_sources": [],
+    }
+    if playbook not in ("recover", "request"):  # these check the inventory before their block
+        variables.update(keyops_strict=True, keyops_mistyped=True)
+    command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "-i", "a,", f"keyops.lifecycle.{playbook}"]
+    command += ["--check", "-e", json.dumps(variables)]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
+
+    cause, last = map(json.loads, re.findall(r"^fatal: .*? => (.*)", done.stdout, re.MULTILINE))
+    assert "error_class" in cause, cause
+    assert (last["error_class"], last["msg"]) == (cause["error_class"], cause["msg"])

@@ -54,13 +54,12 @@ def test_a_ca_host_outside_the_run_matters_only_until_the_ca_exists(tmp_path, ho
     assert not list(tmp_path.rglob("*.key"))
     refused = fleet.provision(limit="web1")
     for outcome in (predicted, refused):
-        assert not outcome.succeeded
+        assert [failure["error_class"] for failure in outcome.failures] == ["FileMissing"]
         assert outcome.message.count("its item is on ca1, which is not in this run. Run provision for ca1 first") == 1
         assert f"{second['key']}, {leaf['key']}" in outcome.message and independent["key"] not in outcome.message
     assert f"{leaf['key']}: would be created, would be given a CSR, NOT certified" in predicted.output
     assert Path(independent["certificate"]).exists()
     if host is None:
-        assert refused.failures[0]["error_class"] == "FileMissing"
         assert not Path(leaf["key"]).exists()
     else:
         assert predicted.message == refused.message

@@ -4,6 +4,8 @@
 
 """The playbooks try a rejected PIN once, work around a failing token, and renew keys that a URI selects by ID."""
 
+import json
+import re
 import shutil
 from pathlib import Path
 from unittest import mock
@@ -96,7 +98,8 @@ def test_failing_token_blocks_no_other_key(world, rejections, fault, cause):
 
     outcome = play(world, "archive")
     assert cause in outcome.message
-    assert [row["state"] for row in outcome.failures[0]["results"]] == ["archived", "archived"]
+    (archived,) = re.findall(r"^\S+ keyops.lifecycle.key_archive (.*)", outcome.output, re.MULTILINE)
+    assert [row["state"] for row in json.loads(archived)["results"]] == ["archived", "archived"]
 
     first_key_id = find_key_id(host, "other")
     assert cause in play(world, "rotate", keyops_rotate_key_ids=[first_key_id]).message

@@ -238,3 +238,22 @@ def test_restore_host_takes_two_runs(site):
     site.answer(2)
     site.run("restore_host")
     assert site.key.exists() and not site.list_letters()
+
+
+@pytest.mark.system
+def test_the_last_failure_has_the_class_of_its_cause(site):
+    def list_classes(playbook, **variables):
+        return [failure.get("error_class") for failure in site.play(playbook, **variables).failures]
+
+    for playbook in ("provision", "archive", "rotate"):
+        assert list_classes(playbook) == ["KeyLost"], playbook
+    for playbook in ("provision", "rotate"):
+        assert list_classes(playbook, keyops_serial=1) == ["KeyLost"], playbook
+    site.run("request")
+    for playbook in ("recover", "restore_host"):
+        assert list_classes(playbook) == ["QuorumNotReached"], playbook
+
+    item = {"key": str(site.key.with_name("www.key")), "purpose": "tls_server", "names": ["www.example.com"]}
+    ca = {"host": "host1", "key": str(site.key.with_name("ca.key")), "certificate": str(site.key.with_name("ca.pem"))}
+    assert list_classes("provision", keyops_keys=[{**item, "issuer": {"authority": ca}}]) == ["FileMissing"]
+    assert list_classes("provision", keyops_keys=[{**item, "reload": ["unknown"]}]) == ["ServiceError"]

@@ -231,8 +231,6 @@ class _Player:
             for host, cause in causes.items():
                 self.facts[host].update(ansible_failed_result=cause, ansible_failed_task={})
             succeeded += self._run_tasks(block["rescue"], failed, scope)
-            if block["rescue"][-1].get("ansible.builtin.import_tasks", "").endswith("keep_failure.yml"):
-                self._failures.update(causes)  # its own failure repeats only the message
 
         reachable = [host for host in hosts if not self._is_unreachable(host)]
         finished = self._run_tasks(block.get("always", []), reachable, scope)
