@@ -157,6 +157,10 @@ class GeneratingStore(Protocol):
     def find_existing_keys(self, specs: Sequence[KeySpec]) -> list[ExistingKey | None]:
         """Return the existing key, or None, at each location. It is called once, with all the store's specs."""
 
+    def list_namesakes(self, spec: KeySpec) -> list[str]:
+        """Return the key's location in each other attached store with the same name. Those hold other keys."""
+        return []
+
     def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
         """Describe how the key's format, encryption or attributes differ from the desired ones."""
         return []

@@ -100,6 +100,8 @@ class ProvisionRequest(TypedDict, total=False):
     others: list[str]
     #: Allow the reply ``unlocated``.
     locate: bool
+    #: Allow the reply ``namesakes``.
+    find_namesakes: bool
     #: Only predict a change, so that the controller can compare it with a policy.
     announce: bool
     #: For the step ``confirmed``: by key ID, the digest of the sealed key that the controller found in the vault.
@@ -117,6 +119,8 @@ class ProvisionRequest(TypedDict, total=False):
 class ProvisionReply(TypedDict, total=False):
     """The relay from the host. With any of the first five members, nothing was changed."""
 
+    #: The undeclared locations that the task's keys would have on other attached tokens with the same label.
+    namesakes: list[str]
     #: By key ID, the usage of each receipt without a location that may belong to a missing key.
     unlocated: dict[str, str]
     #: The keys that are removed only if the controller confirms their archives.

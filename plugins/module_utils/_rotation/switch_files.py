@@ -11,6 +11,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
@@ -82,14 +83,29 @@ def resolve_public_path(item: RotationPaths, option: FileOption) -> str:
     return target
 
 
+def locate_kept_file(item: RotationPaths, option: FileOption, path: str, old_key_id: str) -> str:
+    """Return the path at which the file in use, ``path``, is kept after the rotation.
+
+    A former key that a backup has brought back already has its certificate and CSR under its ID. Those in use are a
+    later key's, and are kept under that key's ID.
+    """
+    base_path = rotation_files.build_base_path(item, option)
+    old_path = build_predecessor_name(base_path, old_key_id)
+    if option == "key" or not os.path.lexists(old_path) or rotation_files.is_same_file(path, old_path):
+        return old_path
+    file = certificate_files.read(path)
+    key_ids = [part.key_id for part in file.parts] if file else []
+    if not key_ids or old_key_id in key_ids:
+        return old_path
+    return build_predecessor_name(base_path, key_ids[0])
+
+
 def preserve_public_files(item: RotationPaths, old_key_id: str) -> None:
     """Link the current certificate and CSR to the paths at which they are kept after the rotation."""
     for option in list_public_file_options(item):
         path = resolve_public_path(item, option)
         if os.path.lexists(path):
-            rotation_files.create_hard_link(
-                path, build_predecessor_name(rotation_files.build_base_path(item, option), old_key_id)
-            )
+            rotation_files.create_hard_link(path, locate_kept_file(item, option, path, old_key_id))
 
 
 def activate_public_files(item: RotationPaths, old_key_id: str) -> None:
@@ -101,7 +117,7 @@ def activate_public_files(item: RotationPaths, old_key_id: str) -> None:
             continue
 
         path = resolve_public_path(item, option)
-        old_path = build_predecessor_name(base_path, old_key_id)
+        old_path = locate_kept_file(item, option, path, old_key_id)
         if os.path.lexists(path) and not os.path.lexists(old_path) and not rotation_files.is_same_file(path, next_path):
             rotation_files.create_hard_link(path, old_path)  # an interrupted restore has moved the old file back
         rotation_files.move(next_path, path)

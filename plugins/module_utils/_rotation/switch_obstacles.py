@@ -81,8 +81,7 @@ def _check_link_target(item: KeyItem, option: FileOption, target: str, key_id: s
 
 def check_names(item: KeyItem, option: FileOption, path: str, key_id: str) -> None:
     """Raise FileError if the name under which a file is kept is taken, or a key or certificate has other hard links."""
-    base_path = rotation_files.build_base_path(item, option)
-    old_path = build_predecessor_name(base_path, key_id)
+    old_path = switch_files.locate_kept_file(item, option, path, key_id)
     rotation_files.check_reserved_name(path, old_path)
 
     status = os.lstat(path)

@@ -92,6 +92,8 @@ def _provision(
     if missing:
         receipts, warnings = _receipts.read_all(state_dir)
     declared = [*(spec.key for spec in specs), *request.get("others", ())]
+    namesakes = _find_namesakes(specs, stores, declared)
+    declared += namesakes
     receipted = _receipts.find_expected_keys(receipts, missing, declared)
     receipted.update(_find_certified_ca_keys(task.params["keys"], missing))
     expected_locations.update(receipted)
@@ -105,6 +107,9 @@ def _provision(
             stores[decision.spec.kind].check_decision(decision)
 
     question = _ask_for_locations(decisions, receipts) if request.get("locate") else None
+    keeps_all = all(decision.action in ("keep", "adjust") for decision in decisions)
+    if namesakes and request.get("find_namesakes") and not keeps_all:
+        question = protocol.ProvisionReply(namesakes=namesakes)
     if question is not None:
         rows = [key_report.report_unchanged(decision) for decision in decisions]
         return FlowResult(False, rows, relay=question)
@@ -142,6 +147,14 @@ def _provision(
         if certificates:
             reply["certificates"] = certificates
     return replace(key_report.build_result(outcomes, warnings), relay=reply or None)
+
+
+def _find_namesakes(specs: Sequence[KeySpec], stores: _Stores, declared: Collection[str]) -> list[str]:
+    """Return the undeclared locations that have the identity of a task's key, but are in another attached store."""
+    locations = set()
+    for spec in specs:
+        locations.update(stores[spec.kind].list_namesakes(spec))
+    return sorted(locations.difference(declared))
 
 
 def _find_certified_ca_keys(items: Sequence[protocol.KeyItem], missing: Collection[str]) -> dict[str, str]:

@@ -138,11 +138,16 @@ def build_key_uri(library: str, serial: str, token: str, label: str, object_id: 
 
 def rename(text: str, label: str) -> str:
     """Return the PKCS#11 URI with this label in its ``object`` attribute, which it must already have."""
+    return replace_attribute(text, "object", label)
+
+
+def replace_attribute(text: str, name: str, value: str) -> str:
+    """Return the PKCS#11 URI with another value for an attribute of its path, which it must already have."""
     path, separator, query = text.partition("?")
     parts = path[len(SCHEME) :].split(";")
     for index, part in enumerate(parts):
-        if part.startswith("object="):
-            parts[index] = f"object={quote(label, safe='')}"
+        if part.startswith(f"{name}="):
+            parts[index] = f"{name}={quote(value, safe='')}"
     return f"{SCHEME}{';'.join(parts)}{separator}{query}"
 
 

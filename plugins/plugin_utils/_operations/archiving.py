@@ -69,6 +69,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     age_identities,
     archive_results,
     destroyed_archives,
+    displaced_keys,
+    former_names,
     freezes,
     key_holders,
     keys_in_vault,
@@ -234,12 +236,16 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
     pending = list_to_seal(decisions)
     if pending:
         event_log.require_not_migrated(host.vault)
+    located = [decision for decision in decisions if decision.row["key_id"] and _is_expected_at_location(decision)]
+    displaced, location_warnings = _compare_locations(host, located, vault_facts, expected)
     written: dict[str, Record] = {}
     if not host.check_mode:
         written = _store_archives(
             job, groups, recipients, pending, _summarize_warnings(warnings), reply.relay.get("opened", [])
         )
-        warnings += _record_locations(host, decisions, vault_facts, expected)  # 7
+        located = [decision for decision in located if decision.row["key"] not in displaced]
+        warnings += _record_locations(host, located, vault_facts, expected)  # 7
+    warnings += location_warnings
 
     outcome = archive_results.build_outcome(decisions, written).add_warnings(warnings)
     if any(row["container"] == "age" for row in rows):
@@ -289,14 +295,31 @@ def _presume_new_keys(
     return presumed
 
 
+def _compare_locations(
+    host: ManagedHost, located: Iterable[ArchiveDecision], vault_facts: KeysInVault, expected: lost_keys.ExpectedKeys
+) -> tuple[Collection[str], list[str]]:
+    """Return the locations at which a former key is back, and warnings of those and of a former name of the host.
+
+    The vault keeps expecting the later key there, so that archiving does not hide its loss from the next provisioning.
+    """
+    known = [decision for decision in located if vault_facts.list_valid(decision.key_id)]
+    key_ids = {new_archives.get_location(decision.row): decision.key_id for decision in known}
+    found = [
+        displaced_keys.FoundKey(KeyLocation.parse(key), key_id, is_accepted=True) for key, key_id in key_ids.items()
+    ]
+    displaced = displaced_keys.find(host, found, expected.in_task)
+    warnings = [displacement.explain_loss(host) for displacement in displaced.values()]
+    warnings += former_names.list_warnings(host, key_ids, expected.on_host.values())
+    return displaced.keys(), warnings
+
+
 def _record_locations(
     host: ManagedHost,
-    decisions: Iterable[ArchiveDecision],
+    located: Sequence[ArchiveDecision],
     vault_facts: KeysInVault,
     expected: lost_keys.ExpectedKeys,
 ) -> list[str]:
     """Record in the vault that the archived keys are expected at their locations on this host; return warnings."""
-    located = [decision for decision in decisions if _is_expected_at_location(decision)]
     key_ids_by_location = {new_archives.get_location(decision.row): decision.key_id for decision in located}
 
     token_users.record(host.vault, host.name, key_ids_by_location)

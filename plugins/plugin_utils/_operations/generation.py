@@ -7,6 +7,7 @@
 1. Refuse a vault that is not writable, before the host generates a key. Send the host the locations at which archived
    keys are expected: a key that is missing there is lost, and no other key is generated for it (lost_keys.py).
    The same applies to a CA's key (unarchived_keys.py), and to a key that other hosts share (hsm_sharers.py).
+   A key is also lost if a former key is back in its place (displaced_keys.py).
 2. Refuse what the policy forbids, before anything changes. The host then does its work in one pass.
 3. The host leaves unchanged, and reports, the keys to remove or replace that may have encrypted data. They are
    destroyed, in one more call, only if the current agents can recover them (removal_check.py). So are keys on tokens,
@@ -52,6 +53,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    displaced_keys,
+    former_names,
     hsm_sharers,
     layered_archives,
     lost_keys,
@@ -84,6 +87,7 @@ class Generation(KeyJob[protocol.KeyItem]):
         retiring: The hosts that this run retires. They keep no key on a token, even before that is recorded.
         occasion: Why the items destroy keys (module_utils/_generation/permits.py).
         stolen: The IDs of the keys that this run bans, which check mode does not note in the vault.
+        knows_namesakes: ``placement`` has the keys' locations on the other attached tokens with the same label.
     """
 
     recovery_groups: Sequence[Any]
@@ -92,10 +96,27 @@ class Generation(KeyJob[protocol.KeyItem]):
     retiring: Collection[str] = ()
     occasion: protocol.Occasion = "request"
     stolen: Collection[str] = ()
+    knows_namesakes: bool = False
+
+
+class _NamesakesFound(Exception):
+    """The host has changed nothing, because the keys that are expected may be those of these other locations."""
+
+    def __init__(self, locations: Sequence[str]) -> None:
+        super().__init__()
+        self.locations = locations
 
 
 def generate(job: Generation) -> Outcome[protocol.Row]:
     """Have the host generate, keep, replace or remove its keys, and record the changes in the vault."""
+    try:
+        return _generate(job)
+    except _NamesakesFound as found:
+        placement = replace(job.placement, other_locations=[*job.placement.other_locations, *found.locations])
+    return _generate(replace(job, placement=placement, knows_namesakes=True))
+
+
+def _generate(job: Generation) -> Outcome[protocol.Row]:
     host = job.host
     token_users.require_vault(host.vault, job.items)
     for item in job.items:
@@ -115,6 +136,7 @@ def generate(job: Generation) -> Outcome[protocol.Row]:
     expected = lost_keys.find_expected_keys(host.vault, host.name, locations, known, job.placement.other_locations)
     former = unarchived_keys.find_former(host.vault, host.name, job.items, job.placement.other_locations)
     former = {location: key_id for location, key_id in former.items() if location not in expected.in_task}
+    recorded = {**former, **expected.in_task}
     ca_keys = unarchived_keys.select_ca_keys(job.items, former)
     ca_keys.update(unarchived_keys.find_former_ca_files(host.vault, host.name, job.items))
     shared_items = [item for item in job.items if item["shared_hsm"] and item["state"] == "present"]
@@ -132,6 +154,14 @@ def generate(job: Generation) -> Outcome[protocol.Row]:
     outcome: Outcome[protocol.Row] = Outcome.of_reply(reply)
     outcome = outcome.add_warnings(unarchived_keys.warn_of_new_keys(reply.results, former))
     held = _list_held_keys(job, reply.results) if host.vault is not None else {}
+    kept = _list_kept_keys(job, reply, held)
+    kept_ids = {key.location.text: key.key_id for key in kept}
+    outcome = outcome.add_warnings(former_names.list_warnings(host, kept_ids, recorded.values()))
+    displaced = displaced_keys.find(host, kept, recorded)
+    refused = {location: found for location, found in displaced.items() if found.is_refused}
+    rolled_back = [found for found in displaced.values() if not found.is_refused]
+    outcome = outcome.add_warnings([found.explain_loss(host) for found in rolled_back])
+    held = {location: key_id for location, key_id in held.items() if location not in refused}
     conflicts = _find_conflicts(host, bound_items, {location: key_id for location, key_id in held.items() if key_id})
     conflicts.update({key: if_missing[key] for key in expected.find_lost(reply.results) if key in if_missing})
     if writes_vault:
@@ -148,6 +178,10 @@ def generate(job: Generation) -> Outcome[protocol.Row]:
     if writes_vault:
         _write_event(host, reply.results, expected)  # 5
         freed = {row["key"]: "" for row in reply.results if _frees_location(row)}
+        for found in rolled_back:
+            if found.location.text not in conflicts:
+                is_archived = found.former_id in expected.on_host.values()
+                freed[found.location.text] = found.former_id if is_archived else ""
         given_up = [item["key"] for item in job.items if item["shared_hsm"] and held.get(item["key"]) == ""]
         freed.update(dict.fromkeys(token_users.select_successors(given_up, expected.on_host), ""))
         warnings = lost_keys.record_locations(host.vault, host.name, freed, expected)
@@ -168,7 +202,39 @@ def generate(job: Generation) -> Outcome[protocol.Row]:
 
     lost = expected.find_lost(reply.results)
     ca_locations = {*ca_keys, *(item["key"] for item in job.items if item["certificate_authority"])}
-    return lost_keys.fail_if_any(host, "provision", lost, outcome, ca_locations)
+    outcome = lost_keys.fail_if_any(host, "provision", lost, outcome, ca_locations)
+    return _fail_for_displaced(host, refused.values(), outcome)
+
+
+def _list_kept_keys(job: Generation, reply: _Reply, held: Mapping[str, str]) -> list[displaced_keys.FoundKey]:
+    """Return those of the ``held`` keys that the host already had before this task."""
+    certificates = key_notes.decode_certificates(
+        job.host.name, _get_relay(reply).get("certificates"), set(held.values())
+    )
+    certified_ids = {certificate.key_id for certificate in certificates}
+    keys = []
+    for item, row in zip(job.items, reply.results):
+        key_id = held.get(item["key"])
+        if key_id and row["action"] in ("kept", "adjusted"):
+            has_certificate = key_id in certified_ids if item["certificate"] else None
+            is_accepted = item["lost"] == "replace"
+            keys.append(displaced_keys.FoundKey(KeyLocation.of_item(item), key_id, has_certificate, is_accepted))
+    return keys
+
+
+def _fail_for_displaced(
+    host: ManagedHost, refused: Collection[displaced_keys.Displacement], outcome: Outcome[protocol.Row]
+) -> Outcome[protocol.Row]:
+    """Add the keys whose place a former key has taken to an outcome's lost keys and to its failure."""
+    if not refused:
+        return outcome
+    error = KeyLost(" ".join(str(found.explain_refusal(host)) for found in refused))
+    lost = {found.location.text: found.lost_id for found in refused}
+    host.log.record_refusal("provision", sorted(lost.values()), error)
+    failures = [Failure.of_error(error)]
+    if outcome.failure:
+        failures.append(outcome.failure)
+    return replace(outcome, failure=Failure.join(failures), lost_keys={**outcome.lost_keys, **lost})
 
 
 def _find_conflicts(
@@ -292,13 +358,26 @@ def _call_host(
     if any(KeyLocation.of_item(item).capabilities.can_be_shared_by_hosts for item in job.items):
         relay = {**relay, "unshared": []}
     request: protocol.ProvisionRequest = {**relay, "belongs": sorted(expected.in_task), "locate": True}
+    if "unshared" in request and not job.knows_namesakes:
+        request["find_namesakes"] = True
     reply = job.call(protocol.PROVISION, request)
+    if "find_namesakes" in request and "namesakes" in _get_relay(reply):
+        raise _NamesakesFound(_read_namesakes(reply))
     if "unlocated" in _get_relay(reply):
         located = lost_keys.locate_v1_receipts(host.vault, host.name, job.items, reply)
         expected = expected.merge_receipts(located)
         request = {**relay, "belongs": sorted(expected.in_task)}
         reply = job.call(protocol.PROVISION, request)
     return reply, expected
+
+
+def _read_namesakes(reply: _Reply) -> list[str]:
+    """Return the locations that the task's keys would have on the host's other tokens with the same label."""
+    locations = _get_relay(reply)["namesakes"]
+    with explain_malformed_reply("its tokens"):
+        if not isinstance(locations, list) or not all(isinstance(location, str) for location in locations):
+            raise FormatError("namesakes is not a list of strings")
+    return locations
 
 
 def _confirm_removals(

@@ -165,8 +165,9 @@ class ProvisioningPass:
             return
         self._update_expected(outcome.generated)
         self._reserve_locations()
-        # Archiving still reports a lost key, and logs that.
-        self.exclude_keys(generated.errors.keys() - outcome.generated.lost_keys.keys())
+        # Archiving still reports a missing key, and logs that.
+        missing = {row["key"] for row in outcome.generated.rows if row["action"] == "lost"}
+        self.exclude_keys(generated.errors.keys() - missing.intersection(outcome.generated.lost_keys))
         self.exclude_keys(generated.errors, ("csr", "key_certificate"))
 
         self._inspections.draft_while_sealing()

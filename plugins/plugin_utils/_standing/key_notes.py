@@ -10,6 +10,7 @@ ban or a revocation; they only show which certificates a selected key has, and w
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
@@ -181,6 +182,16 @@ def read_replacements(vault: Vault, key_ids: Collection[str], host: str | None =
     note_paths = _find_paths(vault, paths.REPLACED_KEYS, key_ids, host)
     rotations = notes.read(vault, note_paths, _REPLACEMENT_FORMAT, ("key_id", "host", "key", "successor"))
     return [rotation for rotation in rotations if rotation["key_id"] in key_ids or rotation["host"] == host]
+
+
+def read_own_replacements(vault: Vault, host: str, key_ids: Collection[str]) -> dict[str, dict[str, str]]:
+    """Return, by key ID, the rotations on this host that replaced one of these keys, without listing the vault."""
+    note_paths = [build_replacement_path(key_id, host) for key_id in key_ids]
+    rotations = {}
+    for rotation in notes.read(vault, note_paths, _REPLACEMENT_FORMAT, ("key_id", "host", "key", "successor")):
+        if rotation["key_id"] in key_ids and re.fullmatch("[0-9a-f]{64}", rotation["successor"]):
+            rotations[rotation["key_id"]] = rotation
+    return rotations
 
 
 def is_kept_for_decryption(key: str, key_id: str) -> bool:

@@ -62,6 +62,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import 
     rotation_survey,
     shared_switches,
     supplied_certificates,
+    unexpected_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import (
@@ -251,20 +252,10 @@ def _leave(state: RotationState, keys: Iterable[str]) -> None:
     state.expected = None
 
 
-def _stop_foreign_keys(state: RotationState) -> None:
-    """Stop each key on a shared HSM that is not the one which its other hosts have."""
-    for location in state.list_open(state.planned):
-        key = state.planned[location]
-        key_id = key.row["key_id"]
-        conflict = hsm_sharers.find_conflict(state.host, key.inspected.item, key_id) if key_id else None
-        if conflict:
-            state.progress.fail(location, conflict.explain(key_id))
-
-
 def _record_findings(task: _Task, state: RotationState) -> None:
     """Record how the run has found the keys, and stop those that are lost or violate the policy."""
     progress = state.progress
-    _stop_foreign_keys(state)
+    unexpected_keys.check(state)
     keys = state.list_open(state.planned)
     planned = [state.planned[key] for key in keys]
     if not state.criteria.compromised:

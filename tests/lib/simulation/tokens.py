@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A SoftHSM2 token that belongs to one machine, or that several share like a network HSM. No backup has it."""
+"""A SoftHSM2 token that belongs to one machine, or that several share like a network HSM. No disk backup has it."""
 
 from __future__ import annotations
 

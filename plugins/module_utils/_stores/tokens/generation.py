@@ -74,6 +74,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.ge
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import StoredCsrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey, Pair
@@ -242,6 +243,16 @@ class TokenStorage(GeneratingStore):
         if usage == "signature" and spec.usage and spec.usage not in NONSIGNING:
             usage = spec.usage  # the attributes do not distinguish the three signing usages
         return ExistingKey(facts, usage, receipt, details={"object_id": pair.private.object_id}, handle=pair)
+
+    def list_namesakes(self, spec: KeySpec) -> list[str]:
+        """Return the key's URI with the serial number of each other token of its library that has the same label."""
+        token = self._tokens.get_token(spec.key)
+        uri = get_options(spec).uri
+        if token is None or uri.token is None or uri.serial is None:
+            return []
+        attached = libraries.list_tokens(libraries.load(token.library))
+        serials = {facts.serial for facts, _handle in attached if facts.label == uri.token}
+        return [uris.replace_attribute(spec.key, "serial", serial) for serial in sorted(serials - {uri.serial})]
 
     def list_protection_differences(self, spec: KeySpec, existing: ExistingKey) -> list[str]:
         """Describe how the key's PKCS#11 attributes differ from the required ones."""

@@ -24,6 +24,7 @@ from simulation.steps import (
     routine,
     shared_hsm,
     sharing,
+    token_backups,
     token_options,
     tokens,
 )
@@ -48,6 +49,7 @@ __all__ = [
     "routine",
     "shared_hsm",
     "sharing",
+    "token_backups",
     "token_options",
     "tokens",
 ]
