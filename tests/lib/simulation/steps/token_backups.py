@@ -34,7 +34,7 @@ def restore_token_backup(simulation: Simulation, choices: Choices) -> None:
     store = host.token.store
     backup = shutil.copytree(store, store.with_name("backup"))
     limit = None if host.token.is_shared else host.name
-    variables = {"keyops_rotate_key_ids": [former.key_id], "keyops_rotate_only": [item["key"]]}
+    variables = {"keyops_rotate_key_ids": [former.key_id]}
     rotated = simulation.run(Run("rotate", variables, limit))
     current = simulation.state.find_key(item["key"])
     if not rotated.succeeded or current is former:
