@@ -40,6 +40,7 @@ def write_files(commit: str, tree: Path) -> None:
     # Python runs a namespace's __init__.py, but Ansible's loader and the modules that it packs never do.
     for_helpers = tree / ".build/for-helpers"
     _extract(commit, ("galaxy.yml", "meta", "playbooks", "plugins", "roles"), for_helpers / "lifecycle")
+    (for_helpers / "lifecycle/tests").symlink_to(tree / "tests")  # some tests import others
     namespace = tree / ".build/collections/ansible_collections/keyops"
     (namespace / "__init__.py").write_text(f"__path__ = [{str(for_helpers)!r}]\n")
 
