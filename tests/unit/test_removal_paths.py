@@ -200,7 +200,7 @@ SAFE = {
         "_Round._destroy_revisions": "shares of a revision that a new quorum has replaced",
         "_Round.store_replies": "letters and replies",
     },
-    "plugin_utils/_letters/outbox.py": {"Outbox._remove_files": "letters"},
+    "plugin_utils/_letters/outbox.py": {"Outbox._remove_files": "letters", "Outbox._remove_markers": OWN_NAME},
     "plugin_utils/_letters/request_letters.py": {"RequestLetters._store_inbox": "replies that the vault has"},
     "plugin_utils/_letters/revision_retiring.py": {"destroy": "shares of a revision that a new quorum has replaced"},
     "plugin_utils/_log/event_index.py": {"store": STATE},
