@@ -80,13 +80,15 @@ def _is_requested(step: Transition, copy: Copy) -> bool:
 
 
 def _asks_for_removal(step: Transition, copy: Copy, item: dict) -> bool:
-    """Return whether an item's options give up a key. ``state: absent`` names only a CA's present key."""
+    """Return whether an item's options give up a key. For a CA's key, it must be that key's own item."""
     is_named = locations.get_name(copy.path) == locations.get_name(item["key"])
-    if item.get("state") == "absent" and (is_named or not copy.key.is_ca):
+    if copy.key.is_ca and not is_named:
+        return False
+    if item.get("state") == "absent":
         return True
     if item.get("regenerate", "never") != "never" and is_named and step.run.playbook == "provision":
         return True
-    if item.get("old_keys") == "expendable" and _has_successor_in_use(step, copy, item):
+    if item.get("old_keys") == "expendable" and _has_successor_in_use(step, copy, item) and not copy.key.is_ca:
         return True
     return bool(item.get("destroy_unarchived"))
 
@@ -100,6 +102,8 @@ def _is_delivered(step: Transition, copy: Copy) -> bool:
     if step.run.playbook != "deliver":
         return False
     for export in copy.host.variables.get("keyops_exports", ()):
+        if "password" not in export:  # only its owner can open the file, so the key needs another reason
+            continue
         content = step.after.files.get(export["dest"])
         exported = pkcs12.load_pkcs12(content, export["password"].encode()).key if content else None
         if exported and pki.compute_key_id(exported.public_key()) == copy.key.key_id:

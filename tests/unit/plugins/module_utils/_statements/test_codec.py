@@ -35,7 +35,7 @@ def stored(request, tmp_path_factory):
     for path in directory.rglob("*.db"):
         with contextlib.closing(sqlite3.connect(path)) as database:
             for name, content in database.execute("SELECT path, content FROM object"):
-                if name.startswith("signing/"):
+                if name.rpartition("/")[0] == "signing":  # the register, without the notes below it
                     content = canonical.decode_base64(json.loads(content)["proof"])
                 if content.startswith(b'{"payload":'):
                     envelope = json.loads(content)
