@@ -92,7 +92,7 @@ def explain_second_label(location: str) -> str:
     waive = offer(text, "set_option", key=location, option="destroy_unarchived", value="true")
     return (
         f"{location}: this CA's key is not replaced, because its token cannot relabel it, so the switch would destroy "
-        f"it. To change to a new key: 1. {declare}, and run provision. 2. If that is a root, have clients trust it. "
-        "3. Name it in the issuers, and run rotate. 4. Once no certificate depends on the old key, set state: absent "
+        f"it. To change to a new key, {declare}, and run provision. If that is a root, have clients trust it. "
+        "Then name it in the issuers, and run rotate. Once no certificate depends on the old key, set state: absent "
         f"in its item, and run provision. To lose the old key at the switch instead, {waive}"
     )

@@ -36,19 +36,21 @@ def build_rows(
     rows = []
     for old in store.list_predecessors(rotation, warnings):
         replaced = replacement_times.get(old.facts.key_id)
-        if replaced is None and needs_record and not rotation.item["shared_hsm"]:  # it may have joined later
-            warnings.append(
-                f"{old.location}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
-            )
         sealed_key = read_sealed_key_digest(old.facts, state_dir)
         # An archived key may have encrypted data, so the evidence need not be searched for each of many.
         removal = None if sealed_key else inspect_removal(old, rotation.item, state_dir)
+        is_ca = removal is not None and removal.is_ca
+        # The host of a shared HSM may have joined later, and the controller names a CA's key.
+        if replaced is None and needs_record and not rotation.item["shared_hsm"] and not is_ca:
+            warnings.append(
+                f"{old.location}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
+            )
         row = PredecessorRow(
             key=old.location,
             key_id=old.facts.key_id,
             replaced=replaced,
             signs=removal is not None and removal.reason is None,
-            is_ca=removal is not None and removal.is_ca,
+            is_ca=is_ca,
             archived=sealed_key,
             modified=old.modified or UNKNOWN_TIME,
         )

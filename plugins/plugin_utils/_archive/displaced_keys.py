@@ -11,7 +11,7 @@ is refused, and so is not certified, unless there is a sign that the operator wa
 - The agents have recovered it to this host since the rotation.
 - The item has ``lost: replace``, or the run is asked to replace the key.
 
-The vault is read only for a key that is not the recorded one, or that lacks its certificate.
+The vault is read only for a key that is not the recorded one, that lacks its certificate, or that is a CA's.
 """
 
 from __future__ import annotations
@@ -40,12 +40,14 @@ class FoundKey:
     Attributes:
         has_certificate: Whether the item's certificate is this key's; None if the item names none.
         is_accepted: Whether an option accepts the loss of another key at this location.
+        is_ca: Whether its usage is a CA's, so that a lost key cannot be replaced.
     """
 
     location: KeyLocation
     key_id: str
     has_certificate: bool | None = None
     is_accepted: bool = False
+    is_ca: bool = False
 
 
 @dataclass(frozen=True)
@@ -139,7 +141,7 @@ def _is_unexpected(key: FoundKey, recorded_id: str | None) -> bool:
         return False
     if recorded_id and recorded_id != key.key_id:
         return True
-    return key.has_certificate is False
+    return key.has_certificate is False or key.is_ca
 
 
 def _find_last_successor(vault: Vault, host: str, key_id: str) -> str:

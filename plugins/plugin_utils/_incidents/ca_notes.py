@@ -77,14 +77,14 @@ def _find_new_subordinates(certificates: Iterable[KnownCertificate], key_ids: Ma
 
 def _list_proven_ca_certificates(vault: Vault) -> list[KnownCertificate]:
     """Return the stored CA certificates that were observed on the host that has registered their key."""
-    certificates = [certificate for certificate in key_notes.iterate_certificates(vault) if _is_ca(certificate.der)]
+    certificates = [certificate for certificate in key_notes.iterate_certificates(vault) if is_ca(certificate.der)]
     hosts = signing_register.read_claimed_hosts(vault, {certificate.key_id for certificate in certificates})
     return [certificate for certificate in certificates if hosts.get(certificate.key_id) == certificate.host]
 
 
 def _store_ca_keys(vault: Vault, certificates: Iterable[bytes]) -> list[bytes]:
     """Store the CA certificates among these, against which the index is verified. Return their DER public keys."""
-    ca_certificates = [certificate for certificate in certificates if _is_ca(certificate)]
+    ca_certificates = [certificate for certificate in certificates if is_ca(certificate)]
     if not ca_certificates:
         return []
     known = [key_notes.parse_certificate("", certificate) for certificate in ca_certificates]
@@ -92,7 +92,8 @@ def _store_ca_keys(vault: Vault, certificates: Iterable[bytes]) -> list[bytes]:
     return [identity.public_key_of_certificate(certificate) for certificate in ca_certificates]
 
 
-def _is_ca(certificate: bytes) -> bool:
+def is_ca(certificate: bytes) -> bool:
+    """Return whether this DER is a CA certificate."""
     try:
         return certificate_reading.read_tolerantly(certificate, "").is_authority
     except FormatError:

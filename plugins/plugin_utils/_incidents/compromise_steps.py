@@ -120,7 +120,7 @@ def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[str]:
     whole_files = [key for key in keys if key.is_in_file and not key.may_share_file]
     if whole_files:
         remove = _offer_for_copies(f"Remove {_join(whole_files)}", "remove_file", whole_files)
-        yield f"{remove}, or add it to keyops_keys, and run this again."
+        yield f"{remove}, or add it to keyops_keys if it is in use, and run this again."
 
     for key in keys:
         if not key.is_in_file:

@@ -8,6 +8,7 @@ A host has proven possession of every key that it generated or imported, but an 
 held other people's keys. A key outlives the host if it was exported, was imported from a PKCS#12 file, was removed from
 the host before the retirement, or is also on a host in service. A host that the inventory lacks counts as in service
 until it is retired, because it may have been renamed, or belong to another inventory.
+A CA's key that has vanished from a host may have been moved, so it outlives the host too.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     signing_register,
     token_users,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes, host_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
@@ -47,6 +48,7 @@ class RetiringHost:
         others: The other hosts of the inventory.
         leaving: The hosts that count as retired, although the vault may not record that yet.
         on_shared_hsms: The keys that count as proven by any host that shares them (shared_hsm_keys.py).
+        is_searched: Whether the host still exists, so that ``present`` has all its keys.
     """
 
     name: str
@@ -55,6 +57,7 @@ class RetiringHost:
     others: Collection[str]
     leaving: Collection[str]
     on_shared_hsms: Mapping[str, SharedKey] = field(default_factory=dict)
+    is_searched: bool = False
 
 
 @dataclass(frozen=True)
@@ -80,7 +83,8 @@ def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
 
     A key stays in use if, for example, it was exported or other hosts have it. ``survey`` describes all archived keys.
     """
-    certified = {certificate.key_id for certificate in key_notes.read_certificates(vault, (), host.name)}
+    certificates = key_notes.read_certificates(vault, (), host.name)
+    certified = {certificate.key_id for certificate in certificates}
     own = {*host.proven, *host.on_shared_hsms}
     claimed = certified - own
 
@@ -98,12 +102,15 @@ def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
         if host_name == host.name:
             used_on_host.add(key_id)
 
-    exported, removed = _find_exported_and_removed(vault, host.name)
+    exported, removed, destroyed = _find_exported_and_removed(vault, host.name)
+    vanished = key_ids.difference(host.present, destroyed) if host.is_searched else set()
+    vanished_cas = {known.key_id for known in certificates if known.key_id in vanished and ca_notes.is_ca(known.der)}
     imported = _find_imported(vault, survey, host.name, key_ids - used_on_host - certified)
     sharers = _find_sharers(vault, survey, host, key_ids, replaced)
 
     # Of several reasons for one key, the last is shown.
     key_ids_by_reason = {
+        "the CA's key may have been moved. If the CA has ended, use the module revoked_certificates": vanished_cas,
         "the host has not proven that it has the key": claimed - inherited,
         "the key was removed from the host earlier": (removed - used_on_host) & key_ids,
         "the key was imported from a PKCS#12 file": imported,
@@ -118,13 +125,14 @@ def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
     return EndingKeys(frozenset(key_ids - reasons.keys()), reasons)
 
 
-def _find_exported_and_removed(vault: Vault, host: str) -> tuple[set[str], set[str]]:
-    """Return the IDs of the keys that any host has exported, and of those that ``host`` removed before its retirement.
+def _find_exported_and_removed(vault: Vault, host: str) -> tuple[set[str], set[str], set[str]]:
+    """Return the IDs of the keys that any host exported, and that ``host`` removed before and in its retirement.
 
-    Both come from the vault's event log. A key that the host recovered afterwards does not count as removed.
+    All come from the vault's event log. A key that the host recovered afterwards does not count as removed.
     """
     exported: set[str] = set()
     removed: set[str] = set()
+    destroyed: set[str] = set()
     is_retired = False
     for event in _walk_successful_events(vault):
         if event.action == "export":
@@ -133,11 +141,12 @@ def _find_exported_and_removed(vault: Vault, host: str) -> tuple[set[str], set[s
             is_retired = True
         elif event.action == ACTION and event.detail.startswith(format_event_prefix(host, host_states.REBUILT)):
             is_retired = False
-        elif event.action == "provision" and event.host == host and not is_retired:
-            removed.update(key_id for key_id, detail in event.keys if detail.startswith("removed: "))
+        elif event.action == "provision" and event.host == host:
+            gone = destroyed if is_retired else removed
+            gone.update(key_id for key_id, detail in event.keys if detail.startswith("removed: "))
         elif event.action == "recover" and event.host == host:
             removed.difference_update(key_id for key_id, _detail in event.keys)
-    return exported, removed
+    return exported, removed, destroyed
 
 
 def _walk_successful_events(vault: Vault) -> Iterable[Event]:

@@ -65,7 +65,7 @@ def list_warnings(row: InspectionRow, records: KeyRecords) -> Iterator[str]:
     for old in row["old"]:
         if row["key_id"] is None:
             yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
-        elif old["is_ca"] and _is_fully_replaced(old, row):
+        elif old["is_ca"] and old["key_id"] not in records.ban_times and row["state"] == "current":
             yield removal_reasons.explain_kept(old["key"], old["key_id"], is_ca=True)
         elif only_signs(old, records.archived) and _is_fully_replaced(old, row):
             yield f"{old['key']}: an old signing key, and its only copy; remove it with private_key if it is not needed"

@@ -57,7 +57,8 @@ def _describe(state: RotationState, key: PlannedKey) -> displaced_keys.FoundKey:
     is_named = key_id.startswith(tuple(state.criteria.key_ids)) or bool(state.criteria.compromised)
     has_successor = bool(key.row["next_key_id"]) and key.plan.step is not NextStep.DISCARD
     is_replaced = (is_named or key.plan.is_banned or has_successor) and key.plan.step is not NextStep.CERTIFY
-    return displaced_keys.FoundKey(KeyLocation.of_item(item), key_id, has_certificate, is_replaced)
+    is_ca = key.row["usage"] == "certificate_signing"
+    return displaced_keys.FoundKey(KeyLocation.of_item(item), key_id, has_certificate, is_replaced, is_ca)
 
 
 def _read_recorded(state: RotationState, locations: Collection[str]) -> dict[str, str]:

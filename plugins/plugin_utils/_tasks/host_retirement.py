@@ -188,7 +188,10 @@ def _plan_host(
         )
 
     others = set(task.hosts) - {host}
-    retiring = ending_keys.RetiringHost(host, proven, present, others, states.keys() - {host}, on_shared_hsms)
+    is_searched = params["found"] is not None
+    retiring = ending_keys.RetiringHost(
+        host, proven, present, others, states.keys() - {host}, on_shared_hsms, is_searched
+    )
     keys = ending_keys.classify(task.vault, survey, retiring)
     left_to_sharers = {obstacle.key_id for path, obstacle in shared.items() if declarations.select_own(path)}
     keys = replace(keys, ending=keys.ending - ca_ids - left_to_sharers)

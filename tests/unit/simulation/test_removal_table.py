@@ -185,6 +185,18 @@ def test_old_key_of_a_ca_is_removed_by_name(simulation):
 
 
 @pytest.mark.system
+def test_rotate_names_the_key_of_a_ca_that_a_restored_directory_lacks(simulation, tmp_path):
+    site = HostWithKey(simulation, "ca")
+    backup = shutil.copytree(site.host.keys_dir, tmp_path / "backup")
+    site.rotate()
+    (lost_id,) = site.list_keys() - {site.key_id}
+    shutil.rmtree(site.host.keys_dir)
+    shutil.copytree(backup, site.host.keys_dir)
+
+    assert f"the key {lost_id[:16]}... is lost" in site.run("rotate").screen
+
+
+@pytest.mark.system
 def test_retirement_revokes_an_intermediate_only_with_its_key(simulation):
     site = HostWithKey(simulation, "signing")
     issuing = {"key": f"{site.host.keys_dir}/issuing.key", "purpose": "ca", "names": ["Issuing"]}
@@ -194,6 +206,10 @@ def test_retirement_revokes_an_intermediate_only_with_its_key(simulation):
     assert "Not revoked" in site.retire().screen
     assert Path(issuing["key"]).exists()
 
+    moved = shutil.move(issuing["key"], site.world.directory)
+    assert "may have been moved" in site.retire().screen
+
+    shutil.move(moved, issuing["key"])
     issuing["state"] = "absent"
     assert "Not revoked" not in site.retire().screen
     assert not site.list_keys()
