@@ -76,7 +76,7 @@ class Departure:
 
     def record(self, items: Sequence[OwnedItem], hosts: Collection[str]) -> Outcome:
         """Record the departure and the reported revocations. ``items`` are those of all hosts of the vault."""
-        known = KnownKeys(self.vault)
+        known = KnownKeys(self.vault, hosts)
         selected = owner_keys.select(known, items, self.owner)
         has_left = bool(departures.find_owners(self.vault, [self.owner]))
         if not has_left:  # 1

@@ -6,6 +6,7 @@
 
 1. A key belongs to the owner that was named last, in an archive record or an owner note. Where a host has proven
    possession of a key, other hosts' notes do not count, so no host can have another's certificate revoked.
+   The exception is a renamed host: the inventory lacks the proving host, and the note has the same location.
 2. A key that has no owner but its host belongs to the owner of the item at its location.
 3. A key belongs to the person whom all certificates in its archive identify, even if they have expired. Only a host
    that has the key can add certificates there.
@@ -15,10 +16,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence, Set
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import Certificate
@@ -40,16 +42,18 @@ class KnownKeys:
         past_owners: By key ID, the normalized names of all owners that were ever recorded for it.
     """
 
-    def __init__(self, vault: Vault) -> None:
-        """Read the vault, which has no index by owner. The duty archiver suffices."""
+    def __init__(self, vault: Vault, hosts: Collection[str]) -> None:
+        """Read the vault of these hosts, which has no index by owner. The duty archiver suffices."""
         self.archived: set[str] = set()
         self.certificates = {certificate.der for certificate in key_notes.iterate_certificates(vault)}
         self.archived_certificates: dict[str, set[bytes]] = {}
         self.past_owners: dict[str, set[str]] = {}
         statements = self._read_proven(vault)
         proven_ids = {key_id for key_id, _host in statements}
+        of_former_names = _select_unlisted(statements.values(), set(hosts))
         for note in owner_notes.read_all(vault):  # 1
-            if (note.key_id, note.host) in statements or note.key_id not in proven_ids:
+            is_renamed = _identify(note) in of_former_names
+            if (note.key_id, note.host) in statements or note.key_id not in proven_ids or is_renamed:
                 statements[note.key_id, note.host] = note
                 self.past_owners.setdefault(note.key_id, set()).add(departures.normalize(note.owner))
 
@@ -97,6 +101,18 @@ class KnownKeys:
         on_host = self._key_ids_by_host.get(item.host, {})
         location = item.location if item.location in on_host else spellings.choose(item.location, on_host)
         return on_host[location] if location else []
+
+
+def _select_unlisted(proofs: Collection[Ownership], hosts: Set[str]) -> set[tuple[str, str]]:
+    """Return the ID and location of each key whose possession none of these hosts has proven."""
+    listed_ids = {proof.key_id for proof in proofs if proof.host in hosts}
+    return {_identify(proof) for proof in proofs if proof.key_id not in listed_ids}
+
+
+def _identify(statement: Ownership) -> tuple[str, str]:
+    """Return a statement's key ID, and the identity of its item's location."""
+    location = statement.location.removesuffix(owner_notes.SUCCESSOR_SUFFIX)
+    return statement.key_id, hsm_keys.identify_key_in_use(location)
 
 
 @dataclass

@@ -472,3 +472,15 @@ def test_a_workstations_client_certificate_ends_and_rotate_fails_only_for_a_due_
     server["key_owner"] = BOB
     station.run("rotate")
     assert read_certificate(server) != old
+
+
+def test_key_that_gets_its_owner_on_a_renamed_host_ends_with_the_departure(station):
+    item = station.add("sign")
+    station.run("provision")
+    station.host.name += "b"
+    item["key_owner"] = ALICE
+    station.run("provision")
+
+    station.leave()
+
+    assert station.revoked == read_serials(item)
