@@ -99,7 +99,8 @@ def _is_recoverable(step: Transition, copy: Copy) -> bool:
 
 
 def _is_delivered(step: Transition, copy: Copy) -> bool:
-    if step.run.playbook != "deliver":
+    # cryptography reads no ML-KEM key from a PKCS#12 file, so such a key needs another reason.
+    if step.run.playbook != "deliver" or pki.is_kem(copy.key.private_key):
         return False
     for export in copy.host.variables.get("keyops_exports", ()):
         if "password" not in export:  # only its owner can open the file, so the key needs another reason

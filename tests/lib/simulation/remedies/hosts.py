@@ -71,7 +71,7 @@ def set_option(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     if found is None:
         return
     option = remedy["option"]
-    if option == "lost" and can_recover(simulation, remedy["key_id"]):
+    if option == "lost" and "key_id" in remedy and can_recover(simulation, remedy["key_id"]):
         return
     accepts_loss = option in ("destroy_unarchived", "old_keys")
     if accepts_loss and not _may_waive_archives(simulation, remedy["key"]):

@@ -9,6 +9,8 @@ from __future__ import annotations
 import datetime
 from pathlib import Path
 
+from cryptography.hazmat.primitives.asymmetric import rsa
+
 from simulation import drill, locations, pki, services
 from simulation.hosts import TOKEN_DECRYPTION_KEY
 from simulation.ledger import Copy, Key
@@ -170,7 +172,8 @@ def _declare(simulation: Simulation, copy: Copy) -> None:
         copy.host.add_item(name)
         return
     path = copy.path.partition("#")[0]
-    item = {"key": path, "usage": "key_transport" if pki.is_kem(copy.key.private_key) else "key_agreement"}
+    transports_keys = pki.is_kem(copy.key.private_key) or isinstance(copy.key.private_key, rsa.RSAPrivateKey)
+    item = {"key": path, "usage": "key_transport" if transports_keys else "key_agreement"}
     if b"AGE-SECRET-KEY-1" in simulation.state.files[path]:
         item["format"] = "age"
     elif b"ENCRYPTED" in simulation.state.files[path]:
