@@ -43,10 +43,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     disk_requests,
     stored_requests,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    alarms,
+    current_revisions,
+    freezes,
+    records,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import decision_approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

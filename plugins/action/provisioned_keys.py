@@ -12,12 +12,13 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import DeclaredCas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.provisioned_keys import run
 
 

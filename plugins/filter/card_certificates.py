@@ -50,8 +50,8 @@ from ansible.errors import AnsibleFilterError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
 
 
 def card_certificates(

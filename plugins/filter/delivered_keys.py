@@ -50,8 +50,8 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SIGNING_USAGES
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.signing_register import SIGNING_USAGES
 
 
 def delivered_keys(

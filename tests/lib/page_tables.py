@@ -32,9 +32,9 @@ from manual import inventory_schema, policy_tables
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import readme
 
 #: A step in the docstring of eligibility.py: number, class, and text with its indented lines.

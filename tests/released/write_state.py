@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ce
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import STEPS
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from keyops_agent import cli
 
 ROOT = Path("/srv")

@@ -6,8 +6,8 @@
 1. ``inspect`` finds out whether each key may have encrypted data (_usage/encryption_evidence.py), and whether it is a
    CA's (_usage/ca_evidence.py).
 2. For a key that may have, the flow asks the controller, which confirms the archive only if the current agents can
-   recover it (plugin_utils/_status/removal_check.py). If the task has a vault, the controller must also find no other
-   user of a key on a token (plugin_utils/_archive/token_removal.py).
+   recover it (plugin_utils/_removal/removal_check.py). If the task has a vault, the controller must also find no other
+   user of a key on a token (plugin_utils/_removal/token_removal.py).
 3. ``authorize`` refuses a key that lacks that confirmation. It returns a ``Permit`` only if removal_reasons.py finds a
    reason to destroy the key.
 4. The functions that destroy take a ``Permit``.

@@ -15,12 +15,12 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.unknown_names import Names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import (
     NOT_SEARCHED,
     VariableScope,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import Names
 
 VARIABLE = "keyops_keys"
 #: Host names and addresses. Never the environment, which may hold secrets.

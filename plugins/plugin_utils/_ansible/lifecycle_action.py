@@ -64,7 +64,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     id_file,
     run_logins,
     shared_hsms,
-    unknown_names,
     validation,
     variable_names,
     vault_remedies,
@@ -85,6 +84,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     add_warnings,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_vaults import SELECTOR, HostVaults
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import rename_option_in_errors
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import (

@@ -26,8 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 # Every action and filter that reads keys imports this file, and so knows the kinds of all registered stores.
 # pylint: disable-next=unused-import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry  # noqa: F401
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, typed_values
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form, typed_values
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
 
 #: The maximum number of errors in one message.
 _MAX_REPORTED_ERRORS = 5

@@ -25,9 +25,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import AgentFiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    alarms,
+    current_revisions,
+    freezes,
+    records,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import carried
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CachingVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 

@@ -15,15 +15,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import RelayedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     destroyed_archives,
     freezes,
     records,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many approvals of one agent are read per key and recovery request. A later one replaces an invalid earlier one.

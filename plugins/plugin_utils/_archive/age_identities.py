@@ -16,10 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

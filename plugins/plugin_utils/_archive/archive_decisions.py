@@ -49,13 +49,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibilit
     check_against_vault,
     check_declared_usage,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    destroyed_archives,
-    layered_archives,
-    records,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import layered_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import RecordProblem
 
 #: The class names of the refusals which show that a key signs, or may sign.
 SIGNING_REFUSALS = frozenset(

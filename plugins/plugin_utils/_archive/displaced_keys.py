@@ -26,10 +26,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

@@ -18,9 +18,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ob
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses, records, short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 

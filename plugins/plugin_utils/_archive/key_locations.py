@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
 
 #: The options that an item of ``other_keys`` has in common with a declared key.
 _OPTIONS = ("key", "passphrase", "certificate", "rotation_dir")

@@ -32,14 +32,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, OutcomeT
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import (
     format_command,
     format_variable,
     is_plain,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    departures,
+    location_notes,
+    records,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 FORBIDDEN_WARNING = (

@@ -39,9 +39,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SigningKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.signing_register import SigningKey
 
 
 def read_sealed_keys(

@@ -8,15 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    archive_results,
-    freezes,
-    new_archives,
-    signing_register,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import archive_results, new_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

@@ -18,10 +18,15 @@ from itertools import chain
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_holders, location_notes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.location_notes import KeyIdsByLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.host_states import HostState
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    host_states,
+    key_holders,
+    key_notes,
+    location_notes,
+    records,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.host_states import HostState
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.location_notes import KeyIdsByLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How far the clocks of the controllers that wrote a record and a location note may have differed.

@@ -24,14 +24,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import sp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     KeyLocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    host_states,
     key_holders,
+    key_notes,
     location_notes,
+    notes,
     records,
     signing_register,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes, notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault

@@ -36,9 +36,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     SendStep,
     explain_malformed_reply,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 

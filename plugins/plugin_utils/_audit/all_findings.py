@@ -53,8 +53,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedCertificate,
     ObservedKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
 
 @dataclass(frozen=True)

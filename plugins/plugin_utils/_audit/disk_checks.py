@@ -16,19 +16,14 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden, VaultMoved, VaultReadOnly
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import disk_findings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
-    keys_in_use,
-    slot_checks,
-    slot_notes,
-    volume_reports,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use, slot_checks, volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import FORMER, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _NotesByHost = Mapping[str, Sequence[SlotNote]]

@@ -12,11 +12,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import hea
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds as kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, STALE, VALID, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import require_text
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import (
+    FORMER,
+    STALE,
+    VALID,
+    SlotNote,
+)
 
 #: For a volume that the operator expects to be protected.
 _DECLARED_SEVERITY = "high"

@@ -17,13 +17,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_a
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import SUCCESSOR
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage, kept_files, key_findings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     HostSurvey,
     ObservedCertificate,
     ObservedKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 
 COMPROMISED = "compromised"
 ACTIVE = "active"

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Leaf
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 

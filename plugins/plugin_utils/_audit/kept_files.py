@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedCertificate,
     ObservedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 
 
 def find_unkept_path(certificate: ObservedCertificate, vault: ObservedVault | None) -> str | None:

@@ -27,7 +27,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
     WIREGUARD,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     declared_usage,
     finding_kinds,
@@ -47,6 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedCertificate,
     ObservedKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import (
     Policy,

@@ -19,7 +19,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.lost_keys import (
     build_request_command,
     get_last_owner,
@@ -34,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     UnreadableKey,
     reject_unknown,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes
 
 _MISSING_DIRECTORY_SEVERITY = "medium"
 #: The names of the options of private_key_info that can stop a search early.

@@ -24,7 +24,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
@@ -41,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans

@@ -18,9 +18,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, missing_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

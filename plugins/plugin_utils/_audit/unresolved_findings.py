@@ -23,8 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedCertificate,
     ObservedKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

@@ -17,20 +17,20 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, unproven_groups
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedReceipt
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
+    departures,
     freezes,
     records,
     signing_register,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, unproven_groups
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedReceipt
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import LogReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey

@@ -10,12 +10,12 @@ from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
     AuthorityIssuer,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
 
 #: The fact in which the role certify keeps each host's renewals.
 _FACT = "__keyops_crl_renewals"

@@ -16,9 +16,9 @@ from typing import Any, TypedDict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SELF_SIGNED, SIGNING_CSR_CONTENT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
 
 #: When a certificate is renewed if its key's store may refuse a rotation, as some tokens do.
 _RENEW_DAYS = 30

@@ -18,8 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations, revoked_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Leaf
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations, revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: In bytes. A shorter serial number may not be random, and the installed certificate could then be another CA's.

@@ -29,8 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import sp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, email_addresses, issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import managed_keys, notes, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys, notes, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault

@@ -17,8 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ce
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes, revoked_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Leaf
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

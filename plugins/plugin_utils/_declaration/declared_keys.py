@@ -4,7 +4,7 @@
 
 """Convert a list like ``keyops_keys`` into the option ``keys`` of each module.
 
-_ansible/key_schema.py declares the options of an item and their consumers. Any other option is refused, because a
+_items/key_schema.py declares the options of an item and their consumers. Any other option is refused, because a
 misspelt one would otherwise be dropped silently.
 """
 
@@ -20,12 +20,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema, short_form, typed, validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import option_hints
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema, short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
 
 Warn = Callable[[str], None]
 #: An item of a module's option ``keys``, before that module validates it.

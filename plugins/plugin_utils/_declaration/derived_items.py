@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     KeyLocation,
     build_successor_name,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
 
 #: The options that a successor does not inherit.
 _NOT_INHERITED = ("regenerate", "certificate", "certificates", "certificate_on_token")

@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import INSPECT, DiskItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks, slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, STALE, SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import FORMER, STALE, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

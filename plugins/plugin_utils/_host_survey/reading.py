@@ -39,7 +39,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_predecessor_name,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
@@ -55,7 +54,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedValidity,
     UnreadableKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import revoked_cas
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.
 _SHA256_HEX = re.compile(r"[0-9a-f]{64}")

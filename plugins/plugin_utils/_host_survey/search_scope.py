@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
     SearchOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import key_schema
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
 
 
 def drop_other_options(options: Mapping[str, Any]) -> dict[str, Any]:

@@ -24,9 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_predecessor_name,
     build_successor_name,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Chain
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Chain
 
 _MAX_ERROR_LENGTH = 1000
 

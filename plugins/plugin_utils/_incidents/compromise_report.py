@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import stolen_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import RevocationStatus
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_owner_option
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_owner_option
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 

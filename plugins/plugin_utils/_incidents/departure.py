@@ -34,12 +34,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import Section
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys, OwnerKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.remaining_copies import Copy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import SUCCESSOR_SUFFIX
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.owner_notes import SUCCESSOR_SUFFIX
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 

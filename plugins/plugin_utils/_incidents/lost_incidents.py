@@ -19,9 +19,14 @@ from dataclasses import dataclass, field, replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures, host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    departures,
+    freezes,
+    host_states,
+    key_notes,
+    location_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -21,13 +21,18 @@ from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names, owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    departures,
+    key_notes,
+    owner_notes,
+    records,
+    signing_register,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import Ownership
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.owner_notes import Ownership
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

@@ -14,11 +14,13 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import (
+    SUCCESSOR_SUFFIX,
+    Ownership,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.owner_notes import SUCCESSOR_SUFFIX, Ownership
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The actions of the events that end a key on a host, with the beginning of that key's detail.

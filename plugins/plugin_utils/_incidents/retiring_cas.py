@@ -17,9 +17,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_evidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.retiring_keys import KeyToRemove
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Why the certificates of a key that stays are not revoked.

@@ -21,7 +21,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     KeyLocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     AbsentKey,
     Extent,
@@ -32,8 +31,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     reject_unknown,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations, removal_check
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

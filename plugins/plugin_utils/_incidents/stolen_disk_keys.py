@@ -18,11 +18,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import hea
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks, slot_notes, volume_reports
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks, volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import FORMER, VALID, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import FORMER, VALID, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

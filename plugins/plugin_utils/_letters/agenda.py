@@ -28,9 +28,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    alarms,
+    current_revisions,
+    freezes,
+    host_states,
+    records,
+    slot_notes,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
     change_plan,
     retirement,
@@ -46,7 +52,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
     APPROVED_FOR_DESTRUCTION,

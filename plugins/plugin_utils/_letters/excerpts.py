@@ -19,7 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import RETIRE_REVISION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    alarms,
     current_revisions,
     destroyed_archives,
     freezes,
@@ -27,7 +28,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CachingVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import a
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import DECLINED
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

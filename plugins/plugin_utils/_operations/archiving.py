@@ -61,24 +61,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
     ManagedHost,
     Placement,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.typed_values import (
-    refuse_surrounding_whitespace,
-)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.decisions import find_approved_for_destruction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     age_identities,
     archive_results,
-    destroyed_archives,
     displaced_keys,
     former_names,
-    freezes,
-    key_holders,
     keys_in_vault,
     lost_keys,
     new_archives,
-    records,
     refusal_records,
-    stored_shares,
     token_users,
     vault_guard,
 )
@@ -94,13 +86,23 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.typed_values import (
+    refuse_surrounding_whitespace,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    destroyed_archives,
+    freezes,
+    host_states,
+    key_holders,
+    records,
+    stored_shares,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
     absence_recording,
     new_agents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 
 if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient

@@ -60,7 +60,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import h
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     certificate_failures,
     certificate_plans,
-    issuer_notes,
     issuers,
     issuing,
     observed_keys,
@@ -74,14 +73,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     CheckContext,
     IssuerContext,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import shared_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import departed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     host_states,
+    issuer_notes,
     key_notes,
     revoked_cas,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import shared_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import departed_certificates
 
 #: The members that are an ErrorRow or None.
 _INSPECTION_ERRORS = ("error", "target_error", "issued_error")

@@ -42,13 +42,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
     disk_results,
     slot_changes,
     slot_checks,
-    slot_notes,
     undeclared_disks,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import KeyFacts, Rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states, slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
 
@@ -208,7 +207,7 @@ def _refuse_stale_vault(host: ManagedHost, state: HostDisks, disks: Sequence[Dis
     if not affected:
         return
     # Imported here: few runs remove a keyslot, and it would add about 100 ms to each.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import keyslot_removal
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import keyslot_removal
 
     keyslot_removal.refuse_stale_vault(host.vault, affected)
 
@@ -272,7 +271,7 @@ def _remove_old_slots(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk
     if not pending:
         return
     # Imported here: few runs remove a keyslot, and it would add about 100 ms to each.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import keyslot_removal
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import keyslot_removal
 
     if not host.check_mode:
         host.vault.require_writable()

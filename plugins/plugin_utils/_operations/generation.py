@@ -58,19 +58,23 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     hsm_sharers,
     layered_archives,
     lost_keys,
-    signing_register,
-    token_removal,
     token_users,
     unarchived_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import require_not_archived
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    bans,
+    host_states,
+    key_notes,
+    signing_register,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import require_not_archived
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.signing_register import (
     SIGNING_USAGES,
     SigningKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
 #: Their failure includes the outcome of the host's work, because no later run repeats its warnings.
@@ -395,7 +399,7 @@ def _confirm_removals(
     undecided = _read_undecided(reply)
     if unconfirmed or on_tokens or undecided:
         # Imported here: few runs remove a key, and it would add about 100 ms to every run of provision.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
 
         left = _find_keys_to_leave(job, on_tokens)
         unconfirmed = [removal for removal in unconfirmed if removal.key not in left]

@@ -32,13 +32,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import Verification
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, shared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued, known_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Leaf
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 
 try:
     from cryptography import x509

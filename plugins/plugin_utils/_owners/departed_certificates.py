@@ -12,8 +12,8 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OwnerRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

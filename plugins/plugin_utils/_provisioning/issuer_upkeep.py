@@ -15,12 +15,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import engine_dates, observed_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import engine_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CrlContext,
     Issuer,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 IssuerOption = Mapping[str, Any]

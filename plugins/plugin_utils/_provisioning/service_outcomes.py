@@ -27,9 +27,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import Previous, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    bans,
+    reported_revocations,
+    revoked_cas,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_states import Observation, State
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, reported_revocations, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: In seconds, the pauses between the queries of a unit that is reloading.

@@ -22,11 +22,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import ObservedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states, key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    bans,
+    host_states,
+    key_notes,
+    records,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -27,12 +27,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_des
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     destroyed_archives,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions, list_agents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import (
+    ValidRevisions,
+    list_agents,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage, share_statements

@@ -40,7 +40,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
     would_reach_quorum,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, retired_revisions, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    records,
+    retired_revisions,
+    stored_shares,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits, share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import (

@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _FINISHED_STATES = ("destroyed", "gone", "protected")

@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     RevocationCause,
     VaultFacts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

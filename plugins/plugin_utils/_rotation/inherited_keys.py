@@ -16,9 +16,9 @@ from collections.abc import Iterable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import PredecessorRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How much the clocks of the controllers that write to one log may differ.

@@ -43,7 +43,7 @@ def keep_unrecoverable(vault: Vault | None, recovery_groups: Sequence[Any], plan
         return []
 
     # Not at the top: few runs remove a key, and it would add about 100 ms to each.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
 
     refusals = removal_check.find_refusals(vault, recovery_groups, removals)
     for location in refusals:

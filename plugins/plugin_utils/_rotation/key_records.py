@@ -13,8 +13,7 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

@@ -21,13 +21,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, build_successor_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys, token_removal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    issuer_notes,
-    known_revocations,
-    placeholders,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import known_revocations, placeholders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
@@ -38,8 +34,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     SuppliedCertificate,
     VaultFacts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    departures,
     fresh_successors,
+    issuer_notes,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     inherited_keys,
     key_plans,
     key_records,
@@ -50,7 +51,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import KeyPlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_records import KeyRecords
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 if TYPE_CHECKING:

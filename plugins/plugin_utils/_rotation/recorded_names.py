@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.unknown_names import Names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import Names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: RFC 4514 has no name for this attribute, so a formatted subject has its OID.

@@ -18,15 +18,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.obs
     ObservedKey,
     ObservedKeys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     managed_keys,
     reported_revocations,
     revoked_cas,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 
 
 def record(state: RotationState) -> list[str]:

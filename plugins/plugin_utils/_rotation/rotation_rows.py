@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import revoked_cas
 
 #: For each kind of row, the members that are never None with their types, and the members that are a string or None.
 _INSPECTION_FIELDS = {

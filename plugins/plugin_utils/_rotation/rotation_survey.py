@@ -20,6 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export_info, key_services
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import CERTIFICATES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    host_states,
+    managed_keys,
+    reported_revocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import Inspection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
@@ -32,11 +37,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_pla
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
-    host_states,
-    managed_keys,
-    reported_revocations,
-)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
 _ServiceInspection = Inspection[key_services.UpdateReply, key_services.Row]

@@ -30,9 +30,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import fresh_successors, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import format_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
-    fresh_successors,
     rotation_preparation,
     switch_guard,
     switching,
@@ -46,7 +46,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotatio
     SWITCHING_PASS,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
 
 def begin_task(state: RotationState, peers: Peers, is_in_lockstep: bool) -> None:

@@ -23,11 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
 
 
 def install(state: RotationState) -> None:

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import Obstacle, format_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import Obstacle, format_hosts
 
 
 def select_sharers(item: KeyItem, hosts: Iterable[str], read_shared_keys: hsm_keys.ReadSharedKeys) -> list[str]:

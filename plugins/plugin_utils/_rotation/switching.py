@@ -39,13 +39,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     confirmed_archives,
     host_claims,
     lost_keys,
-    records,
-    token_removal,
     token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, key_notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import old_ca_keys, rotation_rows, switch_guard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import only_signs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import (
@@ -53,7 +53,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotatio
     get_key_ids,
     get_next_key_id,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
 
 _InspectionReply = HostReply[protocol.InspectionReply, protocol.InspectionRow]
 

@@ -48,10 +48,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     stored_requests,
     vault_contents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging

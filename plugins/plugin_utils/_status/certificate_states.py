@@ -23,7 +23,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     due_dates,
     due_reasons,
     engine_dates,
-    observed_cas,
     observed_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
@@ -36,11 +35,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.obs
     ObservedKey,
     ObservedKeys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     departures,
     host_states,
     key_notes,
+    observed_cas,
     reported_revocations,
     revoked_cas,
 )

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     Status,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     certificate_states,
     explanations,

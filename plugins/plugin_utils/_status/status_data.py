@@ -23,11 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     certificate_states,
     explanations,

@@ -15,21 +15,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Va
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     destroyed_archives,
     freezes,
+    host_states,
     location_notes,
     records,
     stored_shares,
+    write_offs,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import obsolete_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import ObsoleteArchive
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
     APPROVED_FOR_DESTRUCTION,
     DESTROYED,

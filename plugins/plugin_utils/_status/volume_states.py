@@ -17,9 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.released_disk_keys import Release
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.slot_notes import SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

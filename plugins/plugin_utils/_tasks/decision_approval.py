@@ -30,12 +30,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.reque
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     destroyed_archives,
     records,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import require_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -23,17 +23,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, key_summary
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     destroyed_archives,
-    key_history,
-    key_summary,
     records,
+    write_offs,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import DecisionShares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import write_offs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many keys' records are read at once.

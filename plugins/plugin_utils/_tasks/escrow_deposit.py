@@ -36,15 +36,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     records,
     retired_revisions,
     signing_register,
+    slot_notes,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
     APPROVED_FOR_DESTRUCTION,

@@ -29,7 +29,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
     all_findings,
@@ -55,10 +54,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import Evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.vault_facts import ACTION
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import status_data
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey

@@ -23,7 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import describe_problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    current_revisions,
+    freezes,
+    records,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import require_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users, unarchived_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.token_removal import format_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import format_hosts
 
 _Task = ControllerTask[protocol.Options]
 
@@ -125,7 +125,7 @@ def _require_current_vault(task: _Task, contents: protocol.Contents) -> None:
     if task.vault is None or (contents["is_complete"] and not contents["key_ids"]):
         return
     # Imported here: few runs erase a token, and it would add about 100 ms to each.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
 
     stale = removal_check.find_stale_vault_error(task.vault)
     if stale:

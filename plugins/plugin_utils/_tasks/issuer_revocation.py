@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import IssuerContext
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -26,8 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import adoption_text, audit_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 
 _HEADER = "# Written by keyops.lifecycle.adopt, which never replaces this file once you edit it. Checksum: "
 _CHECKSUM = re.compile(re.escape(_HEADER).encode("ascii") + rb"([0-9a-f]{16})\n")

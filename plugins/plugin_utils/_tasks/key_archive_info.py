@@ -21,13 +21,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    freezes,
-    records,
-    short_ids,
-    signing_register,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import (
+    RecordProblem,
+    RevisionOrProblem,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem, RevisionOrProblem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The number of keys that are looked up at once.

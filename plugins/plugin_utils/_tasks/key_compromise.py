@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
@@ -48,10 +48,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    bans,
+    departures,
+    host_states,
+    key_notes,
+    signing_register,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, departures, host_states, key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault

@@ -40,14 +40,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     add_warnings,
     explain_malformed_reply,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    bans,
     freezes,
-    host_claims,
+    host_states,
     signing_register,
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import export_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 
 if TYPE_CHECKING:  # both are imported lazily below
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient

@@ -51,11 +51,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     vault_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, records, short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads, policy_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
 #: The options of either module that recovers keys.

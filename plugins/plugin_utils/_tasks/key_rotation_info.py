@@ -29,16 +29,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import location_notes, lost_keys, short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     kept_predecessors,
     planned_keys,
     rotation_rows,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import InspectedKey, PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
 
 if TYPE_CHECKING:

@@ -33,13 +33,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import cer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, lost_key_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    key_history,
-    location_notes,
-    lost_keys,
-    records,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items, requested_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 

@@ -20,8 +20,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes, volume_reports
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import search_scope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _DEFAULT_MAX_ROWS = 5000

@@ -42,18 +42,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    location_notes,
-)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, new_ca_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import disk_results
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, disk_enrolment
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import HOST_WIDE
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import (
-    declared_owners,
-    former_owners,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    location_notes,
+    managed_keys,
     owner_notes,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, disk_enrolment
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import HOST_WIDE
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, former_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
     ca_order,
     first_pass,
@@ -68,7 +66,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pro
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_pass import PassSettings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import managed_keys
 
 _Task = ControllerTask[Options]
 #: In the first step these are mistakes in the inventory, which stop the task before anything has changed.

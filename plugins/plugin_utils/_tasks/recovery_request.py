@@ -45,20 +45,21 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_
     describe_problems,
     explain_freeze,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, collect_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_owner_option
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    alarms,
     destroyed_archives,
     freezes,
-    key_history,
+    host_states,
     records,
-    short_ids,
+    write_offs,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.freezes import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, collect_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import outbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads, policy_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, host_states, write_offs
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.commands import format_owner_option
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many keys without a valid record are listed in warnings when all of an owner's keys are requested.

@@ -15,9 +15,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_ce
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_cas, revocation_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import reported_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas, reported_revocations
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

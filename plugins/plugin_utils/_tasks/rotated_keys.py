@@ -39,16 +39,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import hsm_sharers, location_notes, token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import hsm_sharers, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
-    declared_disks,
-    slot_notes,
-    undeclared_disks,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks, undeclared_disks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    location_notes,
+    owner_notes,
+    slot_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import disk_enrolment
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     kept_predecessors,

@@ -19,7 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.succe
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_summary
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import current_revisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
     group_takeover,
     handovers,

@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     new_ca_keys,
     revocation_notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

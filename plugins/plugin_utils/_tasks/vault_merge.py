@@ -34,9 +34,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, key_summary
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import diverged_handovers, merged_history
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import lost_incidents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging, thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

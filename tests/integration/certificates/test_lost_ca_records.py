@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.filter.merged_revocations impo
 from ansible_collections.keyops.lifecycle.plugins.filter.revocation_offers import revocation_offers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 CREATED = "New records of a CA"

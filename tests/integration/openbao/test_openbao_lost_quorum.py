@@ -17,7 +17,11 @@ from vaults.openbao_duties import Server
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records, retired_revisions, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    records,
+    retired_revisions,
+    stored_shares,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

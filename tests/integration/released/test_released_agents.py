@@ -11,7 +11,7 @@ import ssl
 from agents.lost_quorum import Firm, Officer
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import retired_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import retired_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences, handover_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 
 from .recordings import Load
 

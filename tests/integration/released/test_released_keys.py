@@ -12,9 +12,13 @@ from __future__ import annotations
 
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_holders, location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms, managed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    alarms,
+    issuer_notes,
+    key_holders,
+    location_notes,
+    managed_keys,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
 
 from .recordings import Load

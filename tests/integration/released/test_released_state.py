@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans
 from ansible_collections.keyops.lifecycle.roles.schedule.files.keyops_job.job_files import Job
 from keyops_agent import cli
 

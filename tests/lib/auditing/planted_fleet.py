@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from auditing import gathered_facts as made
 

@@ -18,9 +18,10 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 import yaml
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, key_schema
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
 
 Schema = dict[str, Any]
 #: An option of an argument spec or of a documentation fragment.

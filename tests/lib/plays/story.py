@@ -38,10 +38,10 @@ from ansible_collections.keyops.lifecycle.plugins.modules import agent_post_quan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.signing_register import SigningKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.signing_register import SigningKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import find_path_to_create, open_vault
 

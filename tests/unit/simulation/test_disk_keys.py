@@ -24,7 +24,7 @@ from simulation.player.templating import COLLECTION
 from simulation.vault_reader import VaultContents
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

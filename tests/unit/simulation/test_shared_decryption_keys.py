@@ -18,8 +18,8 @@ from simulation.runner import Manner
 from simulation.steps.sharing import ADDRESS, declare_address
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, key_notes, notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import shared_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes, notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 

@@ -13,8 +13,9 @@ from ansible import template
 from ansible.parsing.dataloader import DataLoader
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, host_output, short_form
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.unknown_names import UNKNOWN
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, host_output
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import UNKNOWN
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import recorded_names
 
 TEMPLAR = template.Templar(loader=DataLoader())

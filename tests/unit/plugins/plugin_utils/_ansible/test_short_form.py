@@ -14,9 +14,10 @@ from ansible_collections.keyops.lifecycle.plugins.filter.waiting_keys import wai
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import short_form, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 
 ISSUER = {"tasks": "/issue.yml"}

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lift_statement import Lift
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 OTHER = "ab" * 32

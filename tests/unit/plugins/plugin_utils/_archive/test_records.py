@@ -29,13 +29,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
     SealedKey,
     SealedShare,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    freezes,
-    new_archives,
-    records,
-    signing_register,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.records import RecordProblem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import RecordProblem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 

@@ -12,9 +12,14 @@ import pytest
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_holders, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers, find_sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states, key_notes, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    host_states,
+    key_holders,
+    key_notes,
+    location_notes,
+    notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import CountingVault

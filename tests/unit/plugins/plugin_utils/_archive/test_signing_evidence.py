@@ -16,8 +16,12 @@ from key_files.old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PossessionNotProven
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes, records, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    alarms,
+    freezes,
+    records,
+    signing_register,
+)
 
 
 @pytest.fixture(scope="module")

@@ -18,9 +18,9 @@ from hypothesis import strategies as st
 
 from ansible_collections.keyops.lifecycle.plugins.filter.audit_report import audit_report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import all_findings, audit_outcome, gathered_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import AuditTime
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._audit.conftest import (
     archive,
     list_findings,

@@ -20,8 +20,8 @@ from harness.counted_calls import count_calls
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import proof_of_signing as proving
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._audit.conftest import archive, list_findings
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault

@@ -43,7 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
     AuthorityIssuer,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 KEYS = {

@@ -23,8 +23,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import destroyed_archives, freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import archive_findings, vault_facts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    destroyed_archives,
+    freezes,
+    records,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

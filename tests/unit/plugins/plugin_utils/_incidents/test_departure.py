@@ -17,7 +17,7 @@ from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.steps import agents
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 ALICE = "alice@example.com"

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultRolledBack,
     WrongVault,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

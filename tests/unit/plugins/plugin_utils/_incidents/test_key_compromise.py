@@ -14,7 +14,7 @@ import pytest
 from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, VaultRolledBack
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans
 
 
 @pytest.fixture

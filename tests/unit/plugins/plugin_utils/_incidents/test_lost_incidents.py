@@ -17,18 +17,18 @@ from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     alarms,
     bans,
     departures,
+    freezes,
     host_states,
     key_notes,
     reported_revocations,
     revoked_cas,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 DIGEST = "1" * 64

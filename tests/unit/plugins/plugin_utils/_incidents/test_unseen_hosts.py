@@ -10,7 +10,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import unseen_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

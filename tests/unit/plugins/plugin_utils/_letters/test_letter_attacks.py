@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
     hash_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from keyops_agent import directory

@@ -17,7 +17,7 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import QuorumNotReached, RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

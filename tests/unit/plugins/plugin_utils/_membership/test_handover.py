@@ -24,7 +24,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import share_repair
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, freezes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    current_revisions,
+    freezes,
+    records,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import build_recorded_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     post_quantum_keys,
     post_quantum_layer_open,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

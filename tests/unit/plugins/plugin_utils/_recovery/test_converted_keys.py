@@ -16,8 +16,7 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, SigningRegisterRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519, identity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

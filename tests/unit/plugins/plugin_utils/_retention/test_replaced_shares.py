@@ -13,7 +13,7 @@ from agents.changing_office import Office, list_states, prove, recover
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import contract
 
 

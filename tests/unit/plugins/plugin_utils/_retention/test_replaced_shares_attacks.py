@@ -19,7 +19,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import g
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import current_revisions, records, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    current_revisions,
+    records,
+    stored_shares,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import build_recorded_agent
 
 

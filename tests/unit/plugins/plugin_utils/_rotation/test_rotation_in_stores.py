@@ -18,7 +18,7 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, TokenError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 
 SIGNING = {"usage": "signature", "algorithm": "ec-p256"}
 #: The token cannot use any key that has the label in use.

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryGroupError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_metrics, report_page
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from agents import company
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

@@ -33,8 +33,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _MAX_NAMED_HOSTS = 10

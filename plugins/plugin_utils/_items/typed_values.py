@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import q
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ALGORITHMS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import EXTENDED_KEY_USAGES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed_times
 
 _LINE_ENDS = "\r\n"
 _SURROGATE = re.compile("[\ud800-\udfff]")

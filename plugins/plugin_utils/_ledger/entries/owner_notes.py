@@ -16,7 +16,7 @@ from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_successor_name
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import departures, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import removal_check
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 

@@ -20,8 +20,8 @@ from typing import Any, cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed_values, unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.key_schema import PURPOSES, DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed_values, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import PURPOSES, DeclaredKey
 
 
 @dataclass(frozen=True)
@@ -173,7 +173,7 @@ def _build_request(item: Mapping[str, Any], purposes: list[str]) -> dict[str, An
         request = {"subject": unknown_names.UNKNOWN, "subject_alt_name": unknown_names.UNKNOWN, **request}
     elif item.get("names") and not _is_absent(item):
         # Not at the top: loading X.509 support takes about 50 ms.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import purpose_names
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import purpose_names
 
         names = purpose_names.read(item["names"], purposes[0])
         if "subject" not in request:

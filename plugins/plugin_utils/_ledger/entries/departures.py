@@ -14,7 +14,7 @@ import unicodedata
 from collections.abc import Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored

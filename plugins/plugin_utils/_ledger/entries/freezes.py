@@ -29,13 +29,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisio
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    alarms,
     current_revisions,
     records,
     signing_register,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -34,12 +34,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_r
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    confirmed_archives,
-    destroyed_archives,
-    freezes,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives, freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster

@@ -17,7 +17,7 @@ from typing import get_type_hints
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.notes import hash_host
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.notes import hash_host
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

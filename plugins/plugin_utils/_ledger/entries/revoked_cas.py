@@ -30,13 +30,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der, identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     key_notes,
     notes,
     reported_revocations,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._standing.key_notes import KnownCertificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _INDEX_FORMAT = "keyops-affected-ca/1"
