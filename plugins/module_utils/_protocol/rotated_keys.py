@@ -10,8 +10,6 @@ from typing import Any, TypedDict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import (
     BatchReply,
     BatchRequest,
-    BatchStep,
-    StepReply,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions, StateDirOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskOptions
@@ -38,14 +36,6 @@ class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     previous: dict[str, Any] | None
 
 
-class DeferredStep(TypedDict):
-    """A step whose outcome the controller has anticipated."""
-
-    step: BatchStep
-    #: The results and the relay that it must return; None if it only has to succeed.
-    expected: StepReply | None
-
-
 class WatchedKey(TypedDict):
     """A key whose files no other run may have changed since this run last saw them."""
 
@@ -61,8 +51,6 @@ class Request(BatchRequest):
     """The work of one call."""
 
     watched: list[WatchedKey]
-    #: They run first. If one fails or is not as expected, nothing else runs.
-    deferred: list[DeferredStep]
 
 
 class Reply(BatchReply):
@@ -72,8 +60,6 @@ class Reply(BatchReply):
     overtaken: list[str]
     #: By key reference.
     fingerprints: dict[str, str]
-    #: Whether a deferred step has failed, or was not as expected.
-    mispredicted: bool
 
 
 class SuppliedRequest(TypedDict):

@@ -41,9 +41,7 @@ def _run_batch(task: _Task) -> FlowResult[protocol.Reply, None]:
     watched = request["watched"]
     is_first_call = not any(key["fingerprint"] for key in watched)
     volumes = provisioned_keys.inspect_disks(task.params["disks"])
-    reply = protocol.Reply(
-        overtaken=[], fingerprints={}, mispredicted=False, replies=[], inspections=[], volumes=volumes
-    )
+    reply = protocol.Reply(overtaken=[], fingerprints={}, replies=[], inspections=[], volumes=volumes)
 
     with rotation_lock.hold(state_dir, task.check_mode or is_first_call):
         reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
@@ -53,27 +51,10 @@ def _run_batch(task: _Task) -> FlowResult[protocol.Reply, None]:
         if reply["overtaken"]:
             return FlowResult(False, [], relay=reply)
 
-        warnings: list[str] = []
-        if not all(_run_deferred(task, deferred, warnings) for deferred in request["deferred"]):
-            reply["mispredicted"] = True
-            reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
-            return FlowResult(True, [], relay=reply, warnings=warnings)
-
         changed = provisioned_keys.run_steps(task, request, reply, _load_flow)
         if not is_first_call:
             reply["fingerprints"] = _compute_fingerprints(watched, state_dir)
-    return FlowResult(changed or bool(request["deferred"]), [], relay=reply, warnings=warnings)
-
-
-def _run_deferred(task: _Task, deferred: protocol.DeferredStep, warnings: list[str]) -> bool:
-    """Run a deferred step, and return whether it went as expected. The warnings of an installation are added."""
-    reply = provisioned_keys.run_step(task, deferred["step"], _load_flow(deferred["step"]))
-    if deferred["step"]["module"] == "key_certificate":
-        warnings += reply.get("warnings", ())
-    if reply.get("failed"):
-        return False
-    expected = deferred["expected"]
-    return expected is None or (reply["results"], reply["relay"]) == (expected["results"], expected["relay"])
+    return FlowResult(changed, [], relay=reply)
 
 
 def _compute_fingerprints(watched: Sequence[protocol.WatchedKey], state_dir: str) -> dict[str, str]:

@@ -20,7 +20,7 @@ In check mode the host still has the old files, so steps 2 and 4 are told which 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -80,15 +80,12 @@ class PassSettings:
     Attributes:
         ca_obstacles: See ``Certification``.
         fatal_at_first: The errors that are fatal in step 1.
-        is_write_deferred: Returns whether the connection has kept the certificates for a later call. Step 5 is then
-            left to the caller.
     """
 
     archiving: key_archive.ArchiveSettings = field(repr=False)
     placement: Placement
     ca_obstacles: Mapping[str, str] = field(default_factory=dict)
     fatal_at_first: ErrorClasses = HOST_WIDE
-    is_write_deferred: Callable[[], bool] = lambda: False
 
 
 class ProvisioningPass:
@@ -318,7 +315,7 @@ class ProvisioningPass:
         archived = self._outcome.archived or Archived()
         newly_certified = {row["key"] for row in self._outcome.certificate_rows if row["changed"]}
         has_record = any(item["key"] in newly_certified for item in self._items["key_archive"])
-        if not has_record or self._settings.is_write_deferred():
+        if not has_record:
             return
 
         marked_ids: Collection[str] = ()

@@ -4,8 +4,7 @@
 
 """The batches of rotated_keys, which notice when another run has changed a key between two of them.
 
-A module's options travel with its step. Writes whose outcome can be predicted wait for the next call
-(deferred_writes.py).
+A module's options travel with its step.
 """
 
 from __future__ import annotations
@@ -18,11 +17,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
     key_certificate,
     key_rotation,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import BatchReply, BatchStep, StepReply
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import BatchReply, BatchStep
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import (
     BATCH,
-    DeferredStep,
     Request,
     WatchedKey,
 )
@@ -35,7 +33,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch
     Inspection,
     StepCall,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import deferred_writes, rotation_rows
 
 KeyInspection = Inspection[key_rotation.InspectionReply, key_rotation.InspectionRow]
 
@@ -44,10 +41,7 @@ _CONTROLLER_OPTIONS = ("keys", "exports", "previous", "recovery_groups")
 
 
 class Overtaken(Exception):
-    """Another process has changed these keys since this run last saw them. The call has changed nothing.
-
-    Without keys, deferred writes did not go as predicted, and the call has run nothing after them.
-    """
+    """Another process has changed these keys since this run last saw them. The call has changed nothing."""
 
     def __init__(self, keys: Sequence[str]) -> None:
         """Keep the key references."""
@@ -56,7 +50,7 @@ class Overtaken(Exception):
 
 
 class RotationConnection(BatchConnection):
-    """A batch connection whose calls may raise Overtaken. The queued and deferred writes are then no longer kept.
+    """A batch connection whose calls may raise Overtaken. The queued writes are then no longer kept.
 
     Attributes:
         fingerprints: By key reference, the digest of the key's files after the last call that watched it.
@@ -74,73 +68,17 @@ class RotationConnection(BatchConnection):
         self.fingerprints: dict[str, str] = {}
         self._read_archive_settings = read_archive_settings
         self._watched: list[key_rotation.KeyItem] = []
-        #: While deferring is allowed: the keys after they are sealed, and the inspection that gets the prediction.
-        self._deferrable: tuple[KeyInspection, KeyInspection] | None = None
-        self._deferred: list[deferred_writes.DeferredCall] = []
-        self._deferred_keys: list[key_rotation.KeyItem] = []
-        self._has_deferred = False
-
-    @property
-    def has_deferred_writes(self) -> bool:
-        """Whether writes that operations consider done wait for the next call."""
-        return bool(self._deferred)
 
     def watch(self, items: Iterable[key_rotation.KeyItem]) -> None:
         """Make the next calls raise Overtaken if another process changes one of these keys."""
         self._watched = list(items)
 
-    def allow_deferring(self, inspection: KeyInspection) -> None:
-        """Let the certificates of the watched keys wait for the next call, at most once in a task.
-
-        ``inspection`` is that of the watched keys. It then gets a predicted reply.
-        """
-        if not self._has_deferred:
-            sealed = self.attach(key_rotation.INSPECT, None, self._watched, after=key_archive.STEPS)
-            self._deferrable = (sealed, inspection)
-
-    def end_deferring(self) -> None:
-        """Defer no further writes."""
-        if self._deferrable:
-            sealed, _inspection = self._deferrable
-            sealed.detach()
-        self._deferrable = None
-
-    def send_deferred(self) -> None:
-        """Send the deferred writes, unless a call has taken them along."""
-        if self._deferred:
-            self._run([])
-
-    def _fetch_answers(self, steps: Sequence[StepCall]) -> list[StepReply]:
-        return self._defer(steps) or super()._fetch_answers(steps)
-
-    def _defer(self, steps: Sequence[StepCall]) -> list[StepReply]:
-        """Keep these writes for the next call, and return their predicted answers; none if they must run now."""
-        if self._deferrable is None or not deferred_writes.are_deferrable(steps):
-            return []
-        sealed, inspection = self._deferrable
-        before = sealed.reply
-        self.end_deferring()
-        if before is None:
-            return []
-        rotation_rows.check_unverified_rows(self._watched, before)
-        prediction = deferred_writes.predict(steps, inspection.call, before)
-        if prediction is None:
-            return []
-        self._deferred = prediction.calls
-        self._deferred_keys = self._watched
-        self._has_deferred = True
-        inspection.answer = prediction.inspection
-        return prediction.replies
-
     def _exchange(self, steps: Sequence[StepCall], inspections: Sequence[StepCall]) -> BatchReply:
         request = Request(
             watched=self._list_watched(steps),
-            deferred=[DeferredStep(step=self._encode(write.call), expected=write.expected) for write in self._deferred],
             steps=[self._encode(call) for call in steps],
             inspections=[self._encode(call) for call in inspections],
         )
-        self._deferred = []
-        self._deferred_keys = []
         reply = self._send_batch(BATCH, request, **self._withheld_options)
         with explain_malformed_reply("its keys"):
             if not set(reply["overtaken"]) <= {key["key"] for key in request["watched"]}:
@@ -150,8 +88,6 @@ class RotationConnection(BatchConnection):
             raise Overtaken(reply["overtaken"])
 
         self.fingerprints.update(reply["fingerprints"])
-        if request["deferred"] and reply["mispredicted"]:
-            raise Overtaken([])
         return reply
 
     def _list_watched(self, steps: Sequence[StepCall]) -> list[WatchedKey]:
@@ -159,8 +95,7 @@ class RotationConnection(BatchConnection):
         if any(call.step is key_certificate.WITHDRAW for call in steps):
             return []
         watched = []
-        items = {item["key"]: item for item in (*self._deferred_keys, *self._watched)}
-        for item in items.values():
+        for item in self._watched:
             watched.append(
                 WatchedKey(
                     key=item["key"],

@@ -31,7 +31,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import l
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
-    csr_drafts,
     first_certificates,
     item_mistakes,
 )
@@ -83,9 +82,7 @@ def prepare(state: RotationState) -> None:
     last_module = [module for module in _STEPS_BY_MODULE if items[module]][-1]
     state.begin_step(keys, _STEPS_BY_MODULE[last_module])
     rotation_steps.attach_archive_facts(state, old_items, is_stable=True)
-    outcome = _provision(state, items, _may_defer_writes(state, planned, items))
-    if state.connection.has_deferred_writes:
-        state.deferred.update(keys)
+    outcome = _provision(state, items)
     for part in outcome.list_all():
         state.absorb(part)
     if outcome.fatal:
@@ -97,30 +94,13 @@ def prepare(state: RotationState) -> None:
     state.end_step(keys)
 
 
-def _provision(state: RotationState, items: ModuleLists, may_defer_writes: bool) -> PassOutcome:
+def _provision(state: RotationState, items: ModuleLists) -> PassOutcome:
     """Generate, archive and certify these items in one pass."""
-    connection = state.connection
     settings = PassSettings(
         state.items.archive_settings if items["key_archive"] else state.items.given_archive_settings,
         state.build_placement(),
-        is_write_deferred=lambda: connection.has_deferred_writes,
     )
-    if may_defer_writes and state.key_inspection:
-        connection.allow_deferring(state.key_inspection)
-    try:
-        return ProvisioningPass(state.host, connection, items, settings).run()
-    finally:
-        connection.end_deferring()
-
-
-def _may_defer_writes(state: RotationState, planned: Sequence[PlannedKey], items: ModuleLists) -> bool:
-    """Return whether the successors' certificates may be installed by the call that switches (deferred_writes.py).
-
-    A key with an audience is excluded: a failure to record its certificate would come between switch and notification.
-    """
-    if state.host.check_mode or not items["key_archive"] or not csr_drafts.suit_issuers(items["key_certificate"]):
-        return False
-    return all(key.plan.step is NextStep.PREPARE and not state.needs_notification(key.key) for key in planned)
+    return ProvisioningPass(state.host, state.connection, items, settings).run()
 
 
 def _concatenate(lists: Sequence[ModuleLists]) -> ModuleLists:

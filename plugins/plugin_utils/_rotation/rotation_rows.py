@@ -103,14 +103,6 @@ def check_inspection_rows(
     return [_add_verdict(policy, reply, item, row) for item, row in zip(items, rows)]
 
 
-def check_unverified_rows(items: Sequence[KeyItem], reply: HostReply[InspectionReply, InspectionRow]) -> None:
-    """Raise FormatError if the host's description of the keys is malformed. No certificate is validated."""
-    _check_rows(items, reply, _check_inspection_row)
-    with explain_malformed_reply("its keys"):
-        if not isinstance(reply.relay, dict):
-            raise FormatError("the relay is not an object")
-
-
 def _add_verdict(
     policy: object, reply: HostReply[InspectionReply, InspectionRow], item: KeyItem, row: InspectionRow
 ) -> CheckedRow:

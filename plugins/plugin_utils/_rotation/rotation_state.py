@@ -58,7 +58,6 @@ class RotationState:
         undeclared: By reference, the PEM certificate of each managed key that the task lacks; None if the key is gone,
             or a declared key has taken over its certificate file.
         discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
-        deferred: The keys whose successors' certificates are installed by the switch's call, and recorded after it.
         partners: By key reference, the other hosts of a shared key that this task may switch.
         instructions: What the operator must do for each successor that this task has left waiting.
     """
@@ -82,7 +81,6 @@ class RotationState:
     discarded: set[str] = field(default_factory=set)
     prepared: set[str] = field(default_factory=set)
     switched: set[str] = field(default_factory=set)
-    deferred: set[str] = field(default_factory=set)
     partners: dict[str, list[str]] = field(default_factory=dict)
     changed: bool = False
     diff: list[Diff] = field(default_factory=list)

@@ -79,7 +79,7 @@ def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> lis
     new_algorithms = {}
     for key in planned:
         was_installed = key.key in state.prepared and state.items.get_issuer(key.key) is not None
-        if state.items.rotated[key.key]["certificate"] and (key.key in state.deferred or not was_installed):
+        if state.items.rotated[key.key]["certificate"] and not was_installed:
             is_active = key.plan.step is NextStep.FINISH
             new_algorithms[key.key] = key.row["algorithm"] if is_active else key.row["next_algorithm"]
     return state.items.list_archive_items(new_algorithms)

@@ -218,7 +218,6 @@ def _execute(state: RotationState, peers: Peers, is_repeated: bool = False) -> N
     shared_switches.decide(state, peers)
     shared_switches.renew_postponed(state)
     has_ended = rotation_steps.switch(state)  # 5
-    state.connection.send_deferred()
     has_finished = rotation_steps.finish(state)
     if (has_ended or has_finished) and state.select(NextStep.PREPARE, NextStep.CERTIFY, NextStep.DISCARD):
         state.partners.clear()

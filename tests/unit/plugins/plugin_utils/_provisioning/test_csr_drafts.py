@@ -141,41 +141,23 @@ def test_a_signing_key_takes_two_calls(site):
 
 
 @pytest.mark.system
-@pytest.mark.parametrize("names", [["www"], ["www", "mail"]])
-def test_the_calls_of_a_rotation(site, names):
+@pytest.mark.parametrize(("names", "calls"), [(["www"], 5), (["www", "mail"], 6)])
+def test_the_calls_of_a_rotation(site, names, calls):
     items = [getattr(site, name) for name in names]
     site.provision(*items)
     result = site.rotate(items, [read_id(item) for item in items])
     assert [row["outcome"] for row in result["outcomes"].values()] == ["rotated"] * len(items)
-    assert len(site.host.calls) == 5
-
-
-@pytest.mark.system
-def test_nothing_is_switched_in_the_call_whose_inspection_differs_from_the_prediction(site):
-    site.provision(site.mail)
-    old_id = read_id(site.mail)
-    in_use = []
-
-    def mispredict(_step, relay):
-        in_use.append(read_id(site.mail))
-        if relay["deferred"]:
-            relay["deferred"][-1]["expected"]["results"][0]["obstacle"] = "something else"
-        return relay
-
-    site.host.on_relay = mispredict
-    assert not site.rotate([site.mail], [old_id]).get("failed")
-    assert in_use[4] == old_id
-    site.assert_mail_is_rotated(old_id)
+    assert len(site.host.calls) == calls
 
 
 @pytest.mark.full
-def test_a_deferred_csr_that_cannot_be_written_stops_only_its_key(site):
+def test_a_successors_csr_that_cannot_be_written_stops_only_its_key(site):
     items = [site.mail, site.www]
     site.provision(*items)
     old_ids = [read_id(item) for item in items]
 
     def obstruct(_step, relay):
-        if relay["deferred"]:
+        if any(step["step"] == "write_drafts" for step in relay["steps"]):
             Path(site.www["request"]["path"] + ".next").write_text("something else")
         return relay
 
@@ -196,7 +178,7 @@ def test_a_rotation_that_is_killed_after_any_write_is_completed_by_the_next_run(
         site.assert_mail_is_rotated(old_id)
         if not ending.was_killed:
             break
-    assert ending.value == (None, 5) and number > 20
+    assert ending.value == (None, 6) and number > 20
 
 
 @pytest.mark.system
