@@ -12,6 +12,9 @@ import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 
+#: The default of ``keyops_rotate_ahead``.
+DEFAULT_AHEAD_DAYS = 30
+
 #: The units of periods. ``m`` means minutes, not months.
 _SECONDS_PER_UNIT = {"min": 60, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
 _MONTHS_PER_UNIT = {"mo": 1, "y": 12}

@@ -15,11 +15,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, token_users
 
 #: By host and identity of a token, the name of the shared HSM that it is.
 SharedTokens = Mapping[tuple[str, str], str]

@@ -17,13 +17,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     HostSurvey,
     ObservedCertificate,
     ObservedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations, revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    observed_keys,
+    reported_revocations,
+    revoked_cas,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

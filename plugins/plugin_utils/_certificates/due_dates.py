@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods
 
 #: The default of ``keyops_rotate_ahead``.
-DEFAULT_AHEAD = datetime.timedelta(days=30)
+DEFAULT_AHEAD = datetime.timedelta(days=periods.DEFAULT_AHEAD_DAYS)
 #: A shorter lifetime is renewed halfway, so that one missed daily run is harmless.
 _SHORT_LIFETIME = datetime.timedelta(days=10)
 

@@ -21,9 +21,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import engine_mounts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 if TYPE_CHECKING:
@@ -34,7 +34,6 @@ try:
 except ImportError as error:
     record_missing_library(error)
 
-_JOURNAL = "engines"
 #: A recorded mount is an unverified claim that becomes part of a URL and of a printed command.
 _MOUNT = re.compile(r"\w[\w.-]*(?:/\w[\w.-]*)*", re.ASCII)
 
@@ -43,9 +42,8 @@ def record_mounts(vault: Vault | None, mounts: Collection[str]) -> list[str]:
     """Add these mounts to the recorded ones, if the vault is a server. Return a warning if that fails."""
     if vault is None or not mounts or not hasattr(vault, "server"):
         return []
-    entries = {mount: {"added": times.format_time(times.now())} for mount in mounts}
     try:
-        journal.update(vault, paths.observed_ca, _JOURNAL, lambda table: {**entries, **table.entries})
+        engine_mounts.add(vault, mounts)
     except VaultError as error:
         return [f"the status may lack a PKI engine until the playbook rotate records it: {error}"]
     return []
@@ -56,7 +54,7 @@ def read_all(vault: Vault) -> dict[str, CaDates]:
     if not hasattr(vault, "server"):
         return {}
     found = {}
-    for mount in journal.read(vault, paths.observed_ca, [_JOURNAL])[_JOURNAL].entries:
+    for mount in engine_mounts.read(vault):
         dates = _read_dates(vault.server, mount) if _MOUNT.fullmatch(mount) else None
         if dates:
             found[mount] = dates

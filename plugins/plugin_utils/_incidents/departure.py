@@ -25,7 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inciden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
     owner_keys,
     remaining_copies,
@@ -35,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compro
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys, OwnerKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.remaining_copies import Copy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import SUCCESSOR_SUFFIX
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names

@@ -21,13 +21,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     host_states,
     key_notes,
     location_notes,
     signing_register,
+    token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey

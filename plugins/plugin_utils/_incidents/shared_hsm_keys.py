@@ -16,9 +16,12 @@ from collections.abc import Collection, Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    key_notes,
+    signing_register,
+    token_users,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

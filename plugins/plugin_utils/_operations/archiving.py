@@ -66,12 +66,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     age_identities,
     archive_results,
     displaced_keys,
-    former_names,
     keys_in_vault,
     lost_keys,
     new_archives,
     refusal_records,
-    token_users,
     vault_guard,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import (
@@ -96,12 +94,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     key_holders,
     records,
     stored_shares,
+    token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
     absence_recording,
     new_agents,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import former_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
 
 if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them

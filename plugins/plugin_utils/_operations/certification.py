@@ -56,13 +56,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
     ManagedHost,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     certificate_failures,
     certificate_plans,
     issuers,
     issuing,
-    observed_keys,
+    observed_certificates,
     revoked_issuers,
     subject_keys,
 )
@@ -73,6 +72,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     CheckContext,
     IssuerContext,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     host_states,
@@ -189,7 +189,7 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
             _log_refusals(host, plans)
         if not job.is_observed_later:
             new = _list_installed([plan for plan in plans if plan.new_certificate])
-            warnings += observed_keys.record_new_certificates(host.vault, host.name, new)
+            warnings += observed_certificates.record_new_certificates(host.vault, host.name, new)
 
     return _build_outcome(host, plans, warnings)
 

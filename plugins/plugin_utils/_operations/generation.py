@@ -54,19 +54,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     displaced_keys,
-    former_names,
-    hsm_sharers,
     layered_archives,
     lost_keys,
-    token_users,
-    unarchived_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     host_states,
     key_notes,
+    observed_keys,
     signing_register,
+    token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import require_not_archived
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.signing_register import (
@@ -74,6 +71,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.s
     SigningKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import (
+    former_names,
+    hsm_sharers,
+    unarchived_keys,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
@@ -122,7 +124,7 @@ def generate(job: Generation) -> Outcome[protocol.Row]:
 
 def _generate(job: Generation) -> Outcome[protocol.Row]:
     host = job.host
-    token_users.require_vault(host.vault, job.items)
+    hsm_sharers.require_vault(host.vault, job.items)
     for item in job.items:
         age_options.check(item)
         if host.vault is not None and item["state"] == "present":  # the controller verifies the proof of possession

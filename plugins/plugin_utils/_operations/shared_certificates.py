@@ -19,27 +19,28 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
     Refusal,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     certificate_parts,
     certificate_signature,
     pem,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import Verification
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued, known_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    chosen_certificates,
+    host_states,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.chosen_certificates import Claim
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 try:
@@ -47,7 +48,6 @@ try:
 except ImportError as error:
     record_missing_library(error)
 
-_FORMAT = "keyops-chosen-certificate/1"
 #: A CA may vary these between equal orders: the CRL's partition, and the signed certificate timestamps.
 _VARYING_EXTENSIONS = ("2.5.29.31", "1.3.6.1.4.1.11129.2.4.2")
 
@@ -63,14 +63,6 @@ class Context:
     playbook_dir: str
 
 
-@dataclass(frozen=True)
-class _Claim:
-    """A DER certificate that a host is said to have."""
-
-    host: str
-    der: bytes
-
-
 def choose(context: Context, plans: Sequence[CertificatePlan]) -> list[CertificatePlan]:
     """Return the plans, with another host's certificate in place of each new one that it is equivalent to."""
     chosen = list(plans)
@@ -79,19 +71,17 @@ def choose(context: Context, plans: Sequence[CertificatePlan]) -> list[Certifica
         if plan.new_certificate and plan.csr and plan.csr.usage in usages.NONSIGNING:
             pending[_hash_content(plan.new_certificate)] = (index, plan.new_certificate)
 
-    ends = numbered.find_ends(context.vault, paths.chosen_certificate, pending)
+    ends = chosen_certificates.find_ends(context.vault, pending)
     while pending:
-        claims = _read_claims(context.vault, {name: own.facts.key_id for name, (_index, own) in pending.items()}, ends)
+        key_ids = {name: own.facts.key_id for name, (_index, own) in pending.items()}
+        claims = chosen_certificates.read_claims(context.vault, key_ids, ends)
         proposals = {}
         for name, (index, own) in pending.items():
             chosen[index] = _prefer_claimed(context, plans[index], own, claims.get(name, ()))
             if chosen[index].new_certificate is own:
-                ends[name] += 1
-                encoded = canonical.encode_base64(own.facts.der)
-                path = paths.chosen_certificate(name, ends[name])
-                proposals[path] = notes.dump(_FORMAT, host=context.host, certificate=encoded)
-        taken = proposals.keys() - context.vault.create(proposals)
-        pending = {name: pending[name] for name in pending if paths.chosen_certificate(name, ends[name]) in taken}
+                proposals[name] = own.facts.der
+        ends = chosen_certificates.propose(context.vault, context.host, proposals, ends)
+        pending = {name: pending[name] for name in ends}
     return chosen
 
 
@@ -106,34 +96,8 @@ def _hash_content(certificate: IssuedCertificate) -> str:
     return canonical.hash_bytes(canonical.dumps(content))
 
 
-def _read_claims(vault: Vault, key_ids: dict[str, str], ends: dict[str, int]) -> dict[str, list[_Claim]]:
-    """Return the last choice of each series. An empty series has the key's archived certificates, newest first."""
-    claims = {}
-    names_by_path = {paths.chosen_certificate(name, ends[name]): name for name in key_ids if ends[name]}
-    for path, content in vault.read(names_by_path).items():
-        claims[names_by_path[path]] = _parse(content)
-
-    unchosen = {name: key_id for name, key_id in key_ids.items() if not ends[name]}
-    revisions = records.read_valid(vault, unchosen.values())
-    for name, key_id in unchosen.items():
-        hosts: dict[bytes, str] = {}
-        for revision in revisions[key_id]:
-            hosts.update(dict.fromkeys(revision.certificates, revision.host))
-        claims[name] = [_Claim(hosts[der], der) for der in archived_certificates.sort_newest_first(hosts)]
-    return claims
-
-
-def _parse(content: bytes) -> list[_Claim]:
-    """Return the claim in a note; none if the note is invalid."""
-    note = notes.load(content, _FORMAT, ("host", "certificate"))
-    try:
-        return [_Claim(note["host"], canonical.decode_base64(note["certificate"]))] if note else []
-    except FormatError:
-        return []
-
-
 def _prefer_claimed(
-    context: Context, plan: CertificatePlan, own: IssuedCertificate, claims: Sequence[_Claim]
+    context: Context, plan: CertificatePlan, own: IssuedCertificate, claims: Sequence[Claim]
 ) -> CertificatePlan:
     """Return the plan with the first claimed certificate that can replace ``own``, if there is one."""
     for claim in claims:
@@ -157,7 +121,7 @@ def _prefer_claimed(
 
 
 def _read_equivalent(
-    claim: _Claim, plan: CertificatePlan, own: IssuedCertificate, policy: object
+    claim: Claim, plan: CertificatePlan, own: IssuedCertificate, policy: object
 ) -> IssuedCertificate | None:
     """Return a claimed certificate with the chain of ``own``, if it has the same content and passes the validation."""
     if plan.csr is None or claim.der == own.facts.der:
@@ -185,7 +149,7 @@ def _is_fresh(other: IssuedCertificate, plan: CertificatePlan) -> bool:
     return not other.is_due(datetime.timedelta.max)  # whatever the lead time of the caller is
 
 
-def _is_shared(context: Context, claim: _Claim, key_id: str) -> bool:
+def _is_shared(context: Context, claim: Claim, key_id: str) -> bool:
     """Return whether another host has the key. A key's only host gets a new certificate whenever it asks for one."""
     if claim.host != context.host and not host_states.read(context.vault, claim.host).is_out_of_service:
         return True

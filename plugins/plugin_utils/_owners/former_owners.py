@@ -19,8 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import ObservedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import ObservedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import Ownership
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

@@ -12,8 +12,9 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
     ObservedKey,
     ObservedKeys,
 )
@@ -51,7 +52,7 @@ class PassObservations:
             warnings = observed_keys.update(vault, host, change)
         else:  # the role certify only installs certificates
             new = {key: text for key, text in self.certificates.items() if key in certified}
-            warnings = observed_keys.record_new_certificates(vault, host, new)
+            warnings = observed_certificates.record_new_certificates(vault, host, new)
         issuers = {str(item["key"]): item["issuer"] for item in self.params["certify"] if item["key"] in certified}
         return warnings + issuer_upkeep.record_dates(issuers, vault, playbook_dir)
 
@@ -82,7 +83,7 @@ class PassObservations:
             observed.set_present(bool(key_ids[key]))
             previous = observed.certificate
             text = self.certificates.get(key, "") if key_ids[key] else ""
-            observed.set_certificate(observed_keys.read_certificate(text, key_ids[key]))
+            observed.set_certificate(observed_certificates.read_certificate(text, key_ids[key]))
             row = self.service_rows.get(key)
             if row and key not in certified:
                 observed.is_pending = bool(row["pending"] or row["error"])

@@ -38,11 +38,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisi
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Failure, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import layered_archives, lost_keys, token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import layered_archives, lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    destroyed_archives,
+    location_notes,
+    token_users,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import (
     archiving,
     certification,

@@ -18,20 +18,20 @@ from functools import cache, partial
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import ObservedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    address_hosts,
     bans,
     host_states,
     key_notes,
+    observed_keys,
     records,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import ObservedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Every host compares itself with the first hosts of an address, so a difference is found at a constant cost per host.
@@ -108,26 +108,16 @@ def _read_keys(vault: Vault, host: str) -> dict[str, list[_Key]]:
     return _group_by_address(host, observed_keys.read_all(vault, [host])[host])
 
 
-def _update_index(context: Context, addresses: Iterable[str]) -> dict[str, Collection[str]]:
+def _update_index(context: Context, addresses: Iterable[str]) -> dict[str, frozenset[str]]:
     """Add the host to the index of these addresses, except in check mode, and return the hosts of each."""
-    vault = context.vault
-    addresses_by_digest = {canonical.hash_bytes(address.encode()): address for address in addresses}
-    tables = journal.read(vault, paths.address_hosts, addresses_by_digest)
-    if not context.check_mode:
-        new_digests = [digest for digest, table in tables.items() if context.host not in table.entries]
-        for digest in new_digests:
-            journal.update(vault, paths.address_hosts, digest, partial(_add_host, context))
-        tables.update(journal.read(vault, paths.address_hosts, new_digests))
-    return {addresses_by_digest[digest]: table.entries.keys() for digest, table in tables.items()}
+    hosts_by_address = address_hosts.read(context.vault, addresses)
+    if context.check_mode:
+        return hosts_by_address
 
-
-def _add_host(context: Context, table: journal.Table) -> journal.Entries:
-    """Return an address's hosts with this one, and without the retired ones that have left the inventory."""
-    entries = {**table.entries, context.host: {"added": times.format_time(times.now())}}
-    for host, state in host_states.read_all(context.vault, table.entries.keys() - context.hosts).items():
-        if state.is_out_of_service:
-            del entries[host]
-    return entries
+    new_addresses = [address for address, hosts in hosts_by_address.items() if context.host not in hosts]
+    for address in new_addresses:
+        address_hosts.add(context.vault, address, context.host, context.hosts)
+    return hosts_by_address | address_hosts.read(context.vault, new_addresses)
 
 
 def _find_difference(vault: Vault, first: list[_Key], second: list[_Key]) -> tuple[_Key, _Key] | None:

@@ -32,8 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -11,17 +11,18 @@ from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    managed_keys,
+    observed_keys,
+    reported_revocations,
+    revoked_cas,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
     Certificate,
     ObservedKey,
     ObservedKeys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    managed_keys,
-    reported_revocations,
-    revoked_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
@@ -70,7 +71,7 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
         if text is None:
             del keys[key]
         elif text:  # without its item, a keystore cannot be read
-            keys[key].set_certificate(observed_keys.read_certificate(text))
+            keys[key].set_certificate(observed_certificates.read_certificate(text))
 
     for declared in state.params["keys"]:
         if declared.get("state") == "absent":
@@ -141,7 +142,7 @@ def _read_certificate(row: CheckedRow) -> Certificate | None:
         leaf = bytes.fromhex(row["leaf"] or "")
     except ValueError:
         return None
-    certificate = observed_keys.read_certificate(pem.write("CERTIFICATE", leaf).decode())
+    certificate = observed_certificates.read_certificate(pem.write("CERTIFICATE", leaf).decode())
     if certificate is None:
         return None
     return replace(

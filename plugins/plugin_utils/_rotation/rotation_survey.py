@@ -19,10 +19,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export_info, key_services
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import CERTIFICATES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     host_states,
     managed_keys,
+    observed_keys,
     reported_revocations,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import Inspection

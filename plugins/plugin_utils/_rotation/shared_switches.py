@@ -29,8 +29,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import fresh_successors, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    fresh_successors,
+    key_notes,
+    token_users,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import format_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     rotation_preparation,

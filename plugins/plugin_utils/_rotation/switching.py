@@ -35,16 +35,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
     ManagedHost,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    confirmed_archives,
-    host_claims,
-    lost_keys,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    bans,
+    key_notes,
+    records,
     token_users,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, key_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import hsm_sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import old_ca_keys, rotation_rows, switch_guard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import only_signs
@@ -104,7 +106,7 @@ def finish(job: Switching, reply: _InspectionReply | None = None) -> Switched:
 
 def _inspect(job: Switching, reply: _InspectionReply | None) -> tuple[_InspectionReply, list[CheckedRow]]:
     """Check the items, and return the host's inspection with its validated rows."""
-    token_users.require_vault(job.host.vault, job.items)
+    hsm_sharers.require_vault(job.host.vault, job.items)
     for item in job.items:
         age_options.check(item)
     if reply is None:

@@ -10,13 +10,9 @@ from collections.abc import Collection
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    displaced_keys,
-    former_names,
-    hsm_sharers,
-    lost_keys,
-    token_users,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import displaced_keys, lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import former_names, hsm_sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState

@@ -19,21 +19,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    due_dates,
-    due_reasons,
-    engine_dates,
-    observed_keys,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, due_reasons, engine_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     InstalledCertificate,
     KeyOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
-    Certificate,
-    ObservedKey,
-    ObservedKeys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
@@ -41,8 +31,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     host_states,
     key_notes,
     observed_cas,
+    observed_keys,
     reported_revocations,
     revoked_cas,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
+    Certificate,
+    ObservedKey,
+    ObservedKeys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_sightings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.observed_keys import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
     ObservedKey,
     ObservedKeys,
 )

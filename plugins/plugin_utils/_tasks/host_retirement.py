@@ -29,7 +29,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
@@ -42,7 +41,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     shared_hsm_keys,
     unseen_hosts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    host_states,
+    key_notes,
+    token_users,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey

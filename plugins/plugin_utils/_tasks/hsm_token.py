@@ -30,7 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users, unarchived_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import unarchived_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import format_hosts
 
 _Task = ControllerTask[protocol.Options]

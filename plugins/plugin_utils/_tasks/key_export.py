@@ -40,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     add_warnings,
     explain_malformed_reply,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     freezes,

@@ -52,8 +52,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, observed_keys, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
@@ -171,7 +171,9 @@ def _list_installed(
     for item in items:
         key_id = item["key_id"]
         if key_id in present_ids:
-            installed[item["key"]] = observed_keys.read_certificate(texts[key_id], key_id) if key_id in texts else None
+            installed[item["key"]] = (
+                observed_certificates.read_certificate(texts[key_id], key_id) if key_id in texts else None
+            )
     return installed
 
 

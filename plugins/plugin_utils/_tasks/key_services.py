@@ -29,8 +29,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import host_claims
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
     service_outcomes,
     service_states,
@@ -181,7 +182,7 @@ def _record_observations(
         for key in keys.keys() & notified:
             keys[key].is_pending = key not in loaded
             if key in previous and key in notification["restored"]:
-                keys[key].set_certificate(observed_keys.read_certificate(previous[key]["certificate"]))
+                keys[key].set_certificate(observed_certificates.read_certificate(previous[key]["certificate"]))
                 keys[key].set_rolled_back()
 
     return observed_keys.update(task.vault, task.host, change)

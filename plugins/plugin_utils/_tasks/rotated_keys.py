@@ -39,7 +39,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import hsm_sharers, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks, undeclared_disks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
@@ -47,8 +46,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     location_notes,
     owner_notes,
     slot_notes,
+    token_users,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import disk_enrolment
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import disk_enrolment, hsm_sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
@@ -111,7 +111,7 @@ def _start(task: _Task, peers: Peers) -> RotationState:
     """Validate the options, and continue where the previous task of the run has stopped."""
     params = task.params
     items = RotationItems(params, task.host, task.warn)
-    token_users.require_vault(task.vault, items.rotated.values())
+    hsm_sharers.require_vault(task.vault, items.rotated.values())
     declared_disks.validate(params["disks"])
     service_reloads.check_settling_time(params["settling_time"])
     declared = [item["key"] for item in params["keys"]] + [item["device"] for item in params["disks"]]

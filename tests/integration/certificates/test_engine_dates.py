@@ -16,9 +16,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._options import V
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     engine_dates,
-    observed_keys,
+    observed_certificates,
     pki_revocation,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
@@ -31,7 +32,7 @@ def test_an_expired_crl_is_reported_and_other_mounts_are_ignored(tmp_path, monke
     with start_pki_server(tmp_path / "pki") as server:
         server.cluster.mount("keyops")
         issued = server.write("pki/issue/web", common_name="www.example.com", key_type="ec", key_bits=256)
-        observed = observed_keys.ObservedKey(observed_keys.read_certificate(issued["certificate"]))
+        observed = observed_keys.ObservedKey(observed_certificates.read_certificate(issued["certificate"]))
         options, _warnings = validation.read(VAULT, {"vault": server.settings["vault"]})
         vault = open_vault(options["vault"], False, False)
         assert observed_keys.update(vault, "web1", lambda keys: keys.update({"/tls.key": observed})) == []

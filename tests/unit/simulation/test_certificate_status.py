@@ -14,8 +14,7 @@ from simulation import drill
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, key_notes, observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.screen import list_sections
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 

@@ -23,8 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultRolledBack,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 
 SHARED = "it is also in use on mail2"

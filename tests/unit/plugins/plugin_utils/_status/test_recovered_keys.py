@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, certificate_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

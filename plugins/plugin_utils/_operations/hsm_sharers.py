@@ -4,9 +4,6 @@
 
 """Require that one ``shared_hsm`` name and key identity stand for one key.
 
-A journal lists the hosts that have had the key. Their own journals (token_users.py) say which key that is today, so a
-rotation, a recovery or a removal need not update the list.
-
 - A host that finds no key or another key there fails for it, and its journal stays as it is.
 - An unmounted store looks like a replaced HSM. So only ``lost: replace`` starts anew, and the other hosts then follow.
 - A banned key binds no host.
@@ -14,21 +11,22 @@ rotation, a recovery or a removal need not update the list.
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states, notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    bans,
+    host_states,
+    shared_key_hosts,
+    token_users,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
@@ -62,19 +60,25 @@ class Conflict:
         )
 
 
+def require_vault(vault: Vault | None, items: Iterable[Mapping[str, object]]) -> None:
+    """Raise OptionError if an item has ``shared_hsm``, and no vault knows the other users of its key."""
+    if vault is None and any(item.get("shared_hsm") for item in items):
+        remedy = offer("Set keyops_vault, or the option vault in a task of your own", "correct")
+        raise OptionError(f"shared_hsm: it requires a vault, which records the hosts that use each key. {remedy}")
+
+
 def find_conflict(asker: ManagedHost, item: Mapping[str, Any], found_id: str | None) -> Conflict | None:
     """Return the conflict that arises if the host finds this key, or none, for an item. None means that it may."""
     shared_key = hsm_keys.read_item(item)
     vault = asker.vault
     if vault is None or shared_key is None or (found_id and bans.find(vault, [found_id])):
         return None
-    name = _name_journal(shared_key)
-    hosts = journal.read(vault, paths.shared_key_hosts, [name])[name].entries
+    hosts = shared_key_hosts.read(vault, shared_key.hsm, shared_key.identity)
     if asker.name in hosts and found_id in token_users.read_key_ids(vault, asker.name, shared_key.identity):
         return None
 
     conflict = None
-    for host in sorted(hosts.keys() - {asker.name}):
+    for host in sorted(hosts - {asker.name}):
         key_ids = list(_iterate_binding_keys(asker, vault, host, shared_key))
         if found_id in key_ids:
             return None
@@ -101,10 +105,4 @@ def join(asker: ManagedHost, item: Mapping[str, Any]) -> None:
     shared_key = hsm_keys.read_item(item)
     if shared_key is None or asker.vault is None or isinstance(asker.vault, EmptyVault):
         return
-    entry = {asker.name: {"shares": True}}
-    name = _name_journal(shared_key)
-    journal.update(asker.vault, paths.shared_key_hosts, name, lambda table: {**table.entries, **entry})
-
-
-def _name_journal(shared_key: SharedKey) -> str:
-    return notes.hash_host(json.dumps([shared_key.hsm, shared_key.identity]))
+    shared_key_hosts.add(asker.vault, shared_key.hsm, shared_key.identity, asker.name)

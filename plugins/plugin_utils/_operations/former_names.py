@@ -15,8 +15,8 @@ from collections.abc import Iterable, Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
 
 
 def list_warnings(host: ManagedHost, keys: Mapping[str, str], recorded_ids: Iterable[str]) -> list[str]:

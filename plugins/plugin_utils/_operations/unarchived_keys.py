@@ -19,13 +19,13 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     host_states,
     key_notes,
     location_notes,
+    observed_keys,
     signing_register,
+    token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -15,9 +15,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any, get_type_hints
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    CertificateRefused,
     FormatError,
     VaultError,
     VaultForbidden,
@@ -27,8 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, email_addresses, issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import managed_keys, notes, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
@@ -80,7 +76,7 @@ class ObservedKey:
     """
 
     certificate: Certificate | None = None
-    ahead: str = f"{due_dates.DEFAULT_AHEAD.days}d"
+    ahead: str = f"{periods.DEFAULT_AHEAD_DAYS}d"
     has_services: bool = False
     is_pending: bool = False
     seen: str = ""
@@ -128,40 +124,6 @@ _KEY_FIELDS = {
     "is_reassigned": bool,
 }
 _CERTIFICATE_FIELDS = {**get_type_hints(Certificate), "chain": list}
-
-
-def read_certificate(text: str, key_id: str | None = None) -> Certificate | None:
-    """Return the facts about a PEM certificate with its chain; None if it is unreadable or not that of ``key_id``."""
-    try:
-        installed = issued.read(text, key_id)
-        not_before, not_after = installed.validity
-        certificate = Certificate(
-            key_id=installed.facts.key_id,
-            digest=installed.description["fingerprint"],
-            issuer=installed.description["issuer"] or "",
-            ca_id=revoked_cas.read_ca_id(installed.facts.der)[: revoked_cas.MAX_IDENTIFIER_DIGITS],
-            not_before=times.format_time(not_before),
-            not_after=times.format_time(not_after),
-            chain_not_after=ca_replies.find_chain_expiry(installed.parts) or "",
-            recipients=_read_recipients(installed),
-            is_self_signed=installed.description["self_signed"],
-            chain=revoked_cas.Leaf.of(installed.parts).chain,
-        )
-    except (CertificateRefused, FormatError):
-        return None
-    return certificate if key_id in (None, certificate.key_id) else None
-
-
-def _read_recipients(installed: issued.IssuedCertificate) -> str:
-    """Return the addresses for which mail can be encrypted to a certificate."""
-    facts = installed.facts
-    if usages.NONSIGNING_BITS.isdisjoint(facts.key_usage or ()):
-        return ""
-    is_for_mail = usages.EXTENDED_KEY_USAGES["emailProtection"] in (facts.extended_key_usage or ())
-    only_encrypts = usages.NONSIGNING_BITS.issuperset(facts.key_usage or ())
-    if not is_for_mail and (facts.extended_key_usage or not only_encrypts):
-        return ""  # as in a TLS certificate with its administrator's address
-    return " ".join(sorted(email_addresses.parse(facts.der)))
 
 
 def read_all(vault: Vault, hosts: Iterable[str]) -> dict[str, ObservedKeys]:
@@ -232,18 +194,6 @@ def forget(vault: Vault | None, host: str, removed: Collection[str], declared: C
             keys.pop(key, None)
 
     return update(vault, host, change) if removed else []
-
-
-def record_new_certificates(vault: Vault | None, host: str, texts: Mapping[str, str]) -> list[str]:
-    """Record the PEM certificates that were installed for recorded keys, and return warnings."""
-
-    def change(keys: ObservedKeys) -> None:
-        respell(keys, texts)
-        for key in keys.keys() & texts.keys():
-            keys[key].certificate = read_certificate(texts[key])
-            keys[key].is_pending = keys[key].has_services
-
-    return update(vault, host, change) if texts else []
 
 
 def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, Certificate | None]) -> list[str]:

@@ -17,20 +17,18 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
     KeyLocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     host_states,
     key_holders,
     key_notes,
     location_notes,
     notes,
+    observed_keys,
     records,
     signing_register,
 )
@@ -84,13 +82,6 @@ def record_successor(vault: Vault, host: str, location: str, key_id: str, next_k
 
     _add_user(vault, host, [next_key_id])
     journal.update(vault, paths.token_keys, notes.hash_host(host), revise)
-
-
-def require_vault(vault: Vault | None, items: Iterable[Mapping[str, object]]) -> None:
-    """Raise OptionError if an item has ``shared_hsm``, and no vault knows the other users of its key."""
-    if vault is None and any(item.get("shared_hsm") for item in items):
-        remedy = offer("Set keyops_vault, or the option vault in a task of your own", "correct")
-        raise OptionError(f"shared_hsm: it requires a vault, which records the hosts that use each key. {remedy}")
 
 
 def release_all(vault: Vault, host: str) -> None:

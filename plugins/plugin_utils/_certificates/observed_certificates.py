@@ -1,0 +1,73 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Extract from an installed certificate the facts that the vault records about it (observed_keys.py)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    FormatError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses, issued
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    observed_keys,
+    revoked_cas,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
+    Certificate,
+    ObservedKeys,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+def read_certificate(text: str, key_id: str | None = None) -> Certificate | None:
+    """Return the facts about a PEM certificate with its chain; None if it is unreadable or not that of ``key_id``."""
+    try:
+        installed = issued.read(text, key_id)
+        not_before, not_after = installed.validity
+        certificate = Certificate(
+            key_id=installed.facts.key_id,
+            digest=installed.description["fingerprint"],
+            issuer=installed.description["issuer"] or "",
+            ca_id=revoked_cas.read_ca_id(installed.facts.der)[: revoked_cas.MAX_IDENTIFIER_DIGITS],
+            not_before=times.format_time(not_before),
+            not_after=times.format_time(not_after),
+            chain_not_after=ca_replies.find_chain_expiry(installed.parts) or "",
+            recipients=_read_recipients(installed),
+            is_self_signed=installed.description["self_signed"],
+            chain=revoked_cas.Leaf.of(installed.parts).chain,
+        )
+    except (CertificateRefused, FormatError):
+        return None
+    return certificate if key_id in (None, certificate.key_id) else None
+
+
+def _read_recipients(installed: issued.IssuedCertificate) -> str:
+    """Return the addresses for which mail can be encrypted to a certificate."""
+    facts = installed.facts
+    if usages.NONSIGNING_BITS.isdisjoint(facts.key_usage or ()):
+        return ""
+    is_for_mail = usages.EXTENDED_KEY_USAGES["emailProtection"] in (facts.extended_key_usage or ())
+    only_encrypts = usages.NONSIGNING_BITS.issuperset(facts.key_usage or ())
+    if not is_for_mail and (facts.extended_key_usage or not only_encrypts):
+        return ""  # as in a TLS certificate with its administrator's address
+    return " ".join(sorted(email_addresses.parse(facts.der)))
+
+
+def record_new_certificates(vault: Vault | None, host: str, texts: Mapping[str, str]) -> list[str]:
+    """Record the PEM certificates that were installed for recorded keys, and return warnings."""
+
+    def change(keys: ObservedKeys) -> None:
+        observed_keys.respell(keys, texts)
+        for key in keys.keys() & texts.keys():
+            keys[key].certificate = read_certificate(texts[key])
+            keys[key].is_pending = keys[key].has_services
+
+    return observed_keys.update(vault, host, change) if texts else []
