@@ -48,9 +48,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     current_revisions,
     freezes,
     records,
+    retirement_waits,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import decision_approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

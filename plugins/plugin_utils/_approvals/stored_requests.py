@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
@@ -81,9 +81,7 @@ def can_continue(vault: Vault, request_id: str) -> bool:
     return True
 
 
-def require_eligible_requester(
-    vault: Vault, envelope: bytes | None, state: host_states.HostState | None = None
-) -> None:
+def require_eligible_requester(vault: Vault, envelope: bytes | None, state: standing.HostState | None = None) -> None:
     """Raise an error if a signed key recovery request (``envelope``) comes from a host or key that is not trusted.
 
     That is so if the host was taken out of service or rebuilt after the request, or if the signing key was reported as
@@ -99,7 +97,7 @@ def require_eligible_requester(
         return
 
     if state is None:
-        state = host_states.require_in_service(vault, request.host)
+        state = standing.require_in_service(vault, request.host)
     if state.voids_request(request.created):
         remedy = offer("Create a new request with another reason", "request_again", key_id=request.key_ids[0])
         raise HostRefused(
@@ -114,7 +112,7 @@ def require_unbanned_requester(vault: Vault, signer_id: str, path: str | None = 
     Args:
         path: The key's location if the request is being created; None for a request that is already stored.
     """
-    if not signer_id or not bans.find(vault, [signer_id]):
+    if not signer_id or not standing.find_banned(vault, [signer_id]):
         return
     if path is None:
         remedy = offer("Create a new request with another key", "repeat")

@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import RelayedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     destroyed_archives,
@@ -67,14 +68,14 @@ def read(
     stored_requests.require_eligible_requester(vault, envelope)
 
     all_revisions = records.read_revisions(vault, key_ids)
-    frozen = freezes.find_frozen(vault, key_ids, all_revisions)
+    frozen = freeze_standing.find_frozen(vault, key_ids, all_revisions)
     usable = {}
     for key_id, series in all_revisions.items():
         # If a key is unfrozen for only some revisions, the others are withheld. If it is frozen for all, they are all
         # sent with the reason for the freeze.
-        usable[key_id] = freezes.list_usable(series, frozen.get(key_id))
+        usable[key_id] = freeze_standing.list_usable(series, frozen.get(key_id))
         if not usable[key_id]:
-            usable[key_id] = freezes.list_usable(series, None)
+            usable[key_id] = freeze_standing.list_usable(series, None)
 
     retired = {} if for_agent else find_retired_agents(vault, all_revisions)
     voters = {}
@@ -165,7 +166,7 @@ def describe_problems(revision_series: Iterable[Iterable[records.RevisionOrProbl
     return tuple(warnings)
 
 
-def explain_freeze(freeze: freezes.FrozenKey | None) -> str | None:
+def explain_freeze(freeze: freeze_standing.FrozenKey | None) -> str | None:
     """Return the message that explains why a key's recovery is blocked (frozen) by evidence that it signs.
 
     Return None if there is no block, or if a quorum has lifted it for any revision of the key's archive record.

@@ -17,7 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, location_notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -43,7 +44,7 @@ def list_recipients(
         first = identities[0]
         if first.row["container"] != "age" or any(identity.row["lost"] for identity in identities):
             continue
-        banned = bans.find(vault, [identity.key_id for identity in identities])
+        banned = standing.find_banned(vault, [identity.key_id for identity in identities])
         usable = {}
         for identity in identities:
             record = identity.revision if identity.state == "archived" else written.get(identity.key_id)
@@ -104,7 +105,7 @@ def find_predecessors(vault: Vault, host: str, items: Sequence[KeyItem]) -> dict
     for item in items:
         if location_notes.normalize(age_locations.locate(item["key"], item["key_id"])) not in expected:
             key_ids.add(item["key_id"])
-    key_ids -= bans.find(vault, key_ids)
+    key_ids -= standing.find_banned(vault, key_ids)
     if not key_ids:
         return {}
     replaced = rotation_events.read_replaced_keys(vault)

@@ -20,7 +20,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -33,7 +34,7 @@ class ConfirmedArchives:
         revisions: By key ID and digest of the sealed key, the revisions that a recovery would accept.
     """
 
-    frozen: Mapping[str, freezes.FrozenKey]
+    frozen: Mapping[str, freeze_standing.FrozenKey]
     revisions: Mapping[tuple[str, str | None], list[Record]] = field(repr=False)
 
     def is_confirmed(self, key_id: str, sealed_key: str | None) -> bool:
@@ -57,11 +58,11 @@ def read(
     key_ids = list(key_ids)
     if revisions_by_key is None:
         revisions_by_key = records.read_revisions(vault, key_ids)
-    frozen = freezes.find_frozen(vault, key_ids, revisions_by_key)
+    frozen = freeze_standing.find_frozen(vault, key_ids, revisions_by_key)
 
     usable = []
     for key_id in key_ids:
-        usable.extend(freezes.list_usable(revisions_by_key[key_id], frozen.get(key_id)))
+        usable.extend(freeze_standing.list_usable(revisions_by_key[key_id], frozen.get(key_id)))
 
     confirmed: dict[tuple[str, str | None], list[Record]] = {}
     for revision in _list_confirmed(vault, usable):

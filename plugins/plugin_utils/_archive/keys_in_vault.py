@@ -11,9 +11,9 @@ from dataclasses import dataclass, field
 from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     destroyed_archives,
-    freezes,
     records,
     signing_register,
 )
@@ -67,7 +67,7 @@ def read(vault: Vault, public_keys: Mapping[str, bytes]) -> KeysInVault:
     revisions = records.read_revisions(vault, unique_ids)
     intact = records.list_intact(vault, chain.from_iterable(revisions.values()))
     entry_ids = signing_register.find_covering(vault, public_keys)
-    frozen = freezes.find_fully_frozen(vault, unique_ids, revisions)
+    frozen = freeze_standing.find_fully_frozen(vault, unique_ids, revisions)
 
     with_record = {key_id for key_id in revisions if revisions[key_id]}
     with_intact_archive = {revision.key_id for revision in intact}

@@ -32,13 +32,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, OutcomeT
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import (
     format_command,
     format_variable,
     is_plain,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    departures,
     location_notes,
     records,
 )
@@ -334,7 +334,7 @@ def _format_remedy(
                 f"{request}: {command} -e {variable}"
             )
 
-    departed_ids = departures.find_keys(vault, lost.values())
+    departed_ids = standing.find_departed_keys(vault, lost.values())
     for key, key_id in lost.items():
         if key_id in departed_ids:
             return _format_request_for_departed(host, inventory, key, revisions_by_key[key_id])

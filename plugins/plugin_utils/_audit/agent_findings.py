@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
     Finding,
     ObservedVault,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import UNPROVEN, Route
 

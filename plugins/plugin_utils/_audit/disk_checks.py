@@ -21,7 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import HostDisks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import FORMER, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -39,7 +40,7 @@ def check_fleet(vault: Vault, hosts: Sequence[HostSurvey], observed: ObservedVau
 
     findings = list(observed.findings)
     banned_slots = BannedSlots(notes_by_host, observed.banned)
-    states = host_states.read_all(vault, reports) if reports else {}
+    states = standing.read_hosts(vault, reports) if reports else {}
     for name, report in reports.items():
         notes = notes_by_host.get(name, [])
         if states[name].is_out_of_service:

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
@@ -92,8 +93,7 @@ class ObservedVault:
             has no post-quantum layer at all.
         banned: The IDs of the keys that were reported as compromised.
         departed: The IDs of the keys whose owners have left.
-        revoked: The digests of the declared keys' certificates that are noted as revoked.
-        of_revoked_cas: The declared keys' certificates that are from a banned or revoked CA.
+        revoked: The declared keys' certificates that count as revoked, each with the cause.
         rolled_back: The host and key reference of each key whose last change was rolled back.
         skipped: The host and location of each key that rotations skip, because its owner has left.
         replacements: The vault paths of the notes that record which keys a rotation replaced (key_notes.py).
@@ -115,8 +115,7 @@ class ObservedVault:
     unlayered: Mapping[str, str] | None = None
     banned: frozenset[str] = frozenset()
     departed: frozenset[str] = frozenset()
-    revoked: frozenset[str] = frozenset()
-    of_revoked_cas: frozenset[Leaf] = frozenset()
+    revoked: Mapping[Leaf, RevocationCause] = field(default_factory=dict)
     rolled_back: frozenset[tuple[str, str]] = frozenset()
     skipped: frozenset[tuple[str, str]] = frozenset()
     replacements: frozenset[str] = frozenset()

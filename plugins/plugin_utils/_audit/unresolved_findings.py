@@ -13,7 +13,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
@@ -22,9 +21,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedCertificate,
     ObservedKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     observed_keys,
-    reported_revocations,
     revoked_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
@@ -38,8 +38,7 @@ def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: Observe
     for key in keys:
         leaves.update(_build_leaf(key, found) for found in key.certificates if found.der)
     try:
-        revoked = reported_revocations.find(vault, [canonical.hash_bytes(leaf.der) for leaf in leaves])
-        invalid = revoked_cas.find_invalid(vault, leaves)
+        revoked = certificate_standing.find_revoked(vault, leaves)
         recorded = observed_keys.read_all(vault, {key.host for key in keys})
     except VaultForbidden as error:
         detail = f"revocations and rollbacks were not checked: {error}"
@@ -53,8 +52,7 @@ def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: Observe
     skipped = _find_skipped(vault, [key for key in keys if key.key_id in observed.departed]) - reassigned
     return replace(
         observed,
-        revoked=frozenset(revoked),
-        of_revoked_cas=frozenset(invalid),
+        revoked=revoked,
         rolled_back=frozenset(rolled_back),
         skipped=skipped,
     )
@@ -81,9 +79,9 @@ def find(keys: Sequence[ObservedKey], vault: ObservedVault | None, planner: Plan
         key_id = key.key_id or ""
         path = planner.get_certificate_path(key)
         installed = [found for found in key.certificates if found.kind == "certificate" and found.is_stored_at(path)]
-        # A file may also keep earlier certificates of its key.
-        if installed and all(_is_revoked(key, certificate, vault, planner) for certificate in installed):
-            is_inherited = all(_build_leaf(key, certificate) in vault.of_revoked_cas for certificate in installed)
+        causes = {_find_revocation(key, certificate, vault, planner) for certificate in installed}
+        if causes and None not in causes:  # a file may also keep earlier certificates of its key
+            is_inherited = causes == {RevocationCause.OF_CA}
             detail = f"the certificate {path} is {'from a banned or revoked CA' if is_inherited else 'revoked'}"
             yield Finding(finding_kinds.CERTIFICATE_REVOKED, key.host, key.location, key_id, detail)
         if (key.host, str(key.declared.get("key"))) in vault.rolled_back:
@@ -99,7 +97,9 @@ def _is_rotated(key: ObservedKey) -> bool:
     return kept_files.is_in_use(key) and key.declared.get("state") != "absent"
 
 
-def _is_revoked(key: ObservedKey, certificate: ObservedCertificate, vault: ObservedVault, planner: Planner) -> bool:
-    if _build_leaf(key, certificate) in vault.of_revoked_cas:
-        return True
-    return canonical.hash_bytes(certificate.der) in vault.revoked or planner.is_revoked_at_ca(key, certificate.der)
+def _find_revocation(
+    key: ObservedKey, certificate: ObservedCertificate, vault: ObservedVault, planner: Planner
+) -> RevocationCause | None:
+    if planner.is_revoked_at_ca(key, certificate.der):
+        return RevocationCause.OWN
+    return vault.revoked.get(_build_leaf(key, certificate))

@@ -20,10 +20,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, unproven_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedReceipt
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
-    departures,
-    freezes,
     records,
     signing_register,
     stored_shares,
@@ -85,9 +84,12 @@ def read_vault(
     log = event_log.verify(vault, heads, list(signing_certificates))
     log_findings, alarms = _evaluate_log(log, set(known_problems))
 
-    ban_paths = _list_paths_if_allowed(vault, paths.ban(""), findings)
-    departed_paths = _list_paths_if_allowed(vault, paths.DEPARTED_KEYS, [])  # it needs the same right as the bans
-    departed = departures.find_keys(vault, (path.rpartition("/")[2] for path in departed_paths))
+    try:
+        banned = standing.list_banned(vault)
+        departed = standing.list_departed_keys(vault)
+    except VaultForbidden:  # both need the same right
+        findings.append(_build_forbidden_finding(paths.BANS))
+        banned = departed = frozenset()
     replacement_paths = _list_paths_if_allowed(vault, paths.REPLACED_KEYS, findings)
     findings += log_findings
     unlayered = _find_keys_without_post_quantum_layer(vault, revisions_by_key)
@@ -105,7 +107,7 @@ def read_vault(
         survey=survey,
         events=tuple(event for event in log.events if event.action in activity.ACTIONS),
         unlayered=unlayered,
-        banned=frozenset(path.rpartition("/")[2] for path in ban_paths),
+        banned=banned,
         departed=departed,
         replacements=replacement_paths,
     )
@@ -155,7 +157,7 @@ def _find_keys_without_post_quantum_layer(
     return unlayered
 
 
-def _explain_freeze(freeze: freezes.FrozenKey) -> str:
+def _explain_freeze(freeze: freeze_standing.FrozenKey) -> str:
     """Return why a key's recovery is blocked, and name any revisions of its archive record that are unblocked.
 
     A key counts as blocked (frozen) until all revisions are unblocked, regardless of who wrote them.

@@ -7,12 +7,12 @@
 from __future__ import annotations
 
 import datetime
-import enum
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
@@ -45,13 +45,6 @@ class KeyOptions:
     replaces_placeholder: bool = False
     is_ca: bool = False
     next_certificate: str | None = None
-
-
-class RevocationCause(enum.Enum):
-    """Why a certificate counts as revoked. The value is the reason that a rotation gives."""
-
-    OWN = "its certificate is revoked"
-    OF_CA = "its certificate is from a banned or revoked CA"
 
 
 @dataclass(frozen=True)

@@ -14,11 +14,11 @@ from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations, revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -48,16 +48,11 @@ def find(
         for key, leaf in leaves.items():
             if key in ca_records and is_recorded_as_revoked(leaf.der, ca_records[key]):
                 revoked[key] = RevocationCause.OWN
-    if vault is None or not leaves:
-        return revoked
 
-    noted = reported_revocations.find(vault, [canonical.hash_bytes(leaf.der) for leaf in leaves.values()])
-    invalid = revoked_cas.find_invalid(vault, leaves.values())
+    causes = certificate_standing.find_revoked(vault, leaves.values())
     for key, leaf in leaves.items():
-        if canonical.hash_bytes(leaf.der) in noted:
-            revoked[key] = RevocationCause.OWN
-        elif leaf in invalid:
-            revoked.setdefault(key, RevocationCause.OF_CA)
+        if leaf in causes:
+            revoked.setdefault(key, causes[leaf])
     return revoked
 
 

@@ -17,7 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ce
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -29,7 +30,7 @@ def refuse(vault: Vault | None, host: str, plans: Sequence[CertificatePlan]) -> 
     certificates = [plan.new_certificate for plan in plans if plan.new_certificate]
     with_chains = [Leaf.of(certificate.parts) for certificate in certificates]
     without_chains = [Leaf(certificate.facts.der) for certificate in certificates]
-    invalid = revoked_cas.find_invalid(vault, with_chains + without_chains)
+    invalid = certificate_standing.find_from_revoked_cas(vault, with_chains + without_chains)
     if not invalid:
         return list(plans)
 

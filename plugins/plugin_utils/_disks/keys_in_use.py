@@ -10,7 +10,8 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import FORMER, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -29,9 +30,9 @@ def find(vault: Vault, notes_by_host: Mapping[str, Sequence[SlotNote]]) -> dict[
     if not notes_by_host:
         return {}
     in_use = {}
-    for host, known in host_states.read_all(vault, notes_by_host).items():
+    for host, known in standing.read_hosts(vault, notes_by_host).items():
         for note in notes_by_host[host]:
-            if note.state != FORMER and known.state != host_states.RETIRED:
+            if note.state != FORMER and not known.is_retired:
                 in_use[note.key_id] = f"{host}:{note.device}"
     return in_use
 

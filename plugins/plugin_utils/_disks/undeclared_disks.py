@@ -12,7 +12,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import INSPECT, DiskItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import FORMER, STALE, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -20,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def check(call: CallStep, vault: Vault, host: str, notes: Sequence[SlotNote], check_mode: bool) -> list[str]:
     """Inspect the devices of these notes, store the result, and return a warning for each volume."""
     current = [note for note in notes if note.state != FORMER]
-    if not current or host_states.read(vault, host).is_out_of_service:
+    if not current or standing.read_host(vault, host).is_out_of_service:
         return []
     devices = sorted({note.device for note in current})
     items = [DiskItem(device=device, passphrase=None, key_file=None, retired=False) for device in devices]

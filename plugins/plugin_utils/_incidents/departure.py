@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import Section
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys, OwnerKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.remaining_copies import Copy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import SUCCESSOR_SUFFIX
@@ -77,7 +78,7 @@ class Departure:
         """Record the departure and the reported revocations. ``items`` are those of all hosts of the vault."""
         known = KnownKeys(self.vault, hosts)
         selected = owner_keys.select(known, items, self.owner)
-        has_left = bool(departures.find_owners(self.vault, [self.owner]))
+        has_left = bool(standing.find_departed_owners(self.vault, [self.owner]))
         if not has_left:  # 1
             self._require_person(known, selected, hosts)
             self._require_no_dependents(known, selected, items)
@@ -172,7 +173,7 @@ class Departure:
         A certificate that identifies the person is never spared, nor is a key that an earlier call has ended.
         """
         in_use, with_services = self._find_keys_in_use(known, items, hosts)
-        ended = departures.find_keys(self.vault, selected.key_ids)
+        ended = standing.find_departed_keys(self.vault, selected.key_ids)
         spared: dict[str, str] = {}
         for certificate in list(selected.certificates):
             key_id = certificate.key_id

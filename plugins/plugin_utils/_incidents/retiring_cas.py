@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.retiring_keys import KeyToRemove
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Why the certificates of a key that stays are not revoked.
@@ -40,7 +40,7 @@ def divide(vault: Vault, keys: Sequence[KeyToRemove], declared: object, is_issue
     items = {str(item.get("key")): item for item in short_form.expand_valid(written)}
     ca_ids = {str(item.key.key_id) for item in keys if _is_ca(item, items.get(item.declared.path, {}), is_issuer)}
     named_ids = {item.key.key_id for item in keys if _is_named(item, items.get(item.key.path, {}))}
-    banned = bans.find(vault, ca_ids)
+    banned = standing.find_banned(vault, ca_ids)
 
     division = Division([], [])
     for item in keys:

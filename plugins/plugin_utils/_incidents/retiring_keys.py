@@ -31,7 +31,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     reject_unknown,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -241,7 +242,7 @@ def list_unrecoverable(survey: Survey, key_ids: Collection[str]) -> list[str]:
 def warn_of_banned_keys(vault: Vault, found: HostSurvey, staying: Collection[str]) -> list[str]:
     """Return a line for each banned key that the retirement leaves in place."""
     key_ids = {key.path: key.key_id for key in found.keys if key.key_id and key.path in staying}
-    banned = bans.find(vault, key_ids.values())
+    banned = standing.find_banned(vault, key_ids.values())
     paths = [path for path, key_id in key_ids.items() if key_id in banned]
     return [f"{path}: this key is banned, but it stays; delete it once no data needs it" for path in paths]
 

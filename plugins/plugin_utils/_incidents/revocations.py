@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -154,7 +155,9 @@ def group_by_status(
         raise OptionError(f"revoked_by_hand: {mistake}")
 
     outcomes_by_digest = {outcome.get("digest"): outcome for outcome in outcomes}
-    recorded = key_notes.find_revoked(vault, (certificate.digest for certificate in certificates))
+    recorded = certificate_standing.find_revoked_in_incidents(
+        vault, (certificate.digest for certificate in certificates)
+    )
     result = RevocationStatus()
     for certificate in certificates:
         if certificate.description["ca"]:

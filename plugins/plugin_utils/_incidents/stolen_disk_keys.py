@@ -21,7 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks, volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import FORMER, VALID, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -88,7 +89,7 @@ def evaluate(vault: Vault, survey: Survey, key_ids: Collection[str], searches: M
     outcome = DiskOutcome()
     stolen = {key.key_id: key for key in _list_stolen(survey, key_ids)}
     for key in stolen.values():
-        host_state = host_states.read(vault, key.host)
+        host_state = standing.read_host(vault, key.host)
         reported = _list_headers(searches.get(key.host))
         volumes = [volume for volume in reported if volume["uuid"] == key.uuid]
         if host_state.is_out_of_service:

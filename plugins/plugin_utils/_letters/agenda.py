@@ -28,11 +28,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    agent_proofs,
     alarms,
     current_revisions,
     freezes,
-    host_states,
     records,
     slot_notes,
 )
@@ -47,7 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_r
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, add_due_letter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import ShareRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads, policy_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs, group_policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import group_policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import find_kem_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
@@ -260,9 +261,9 @@ class _AgendaBuilder:
         If one of their groups loses its quorum, they can be neither archived again nor written off, and need not be.
         """
         current_ids: set[str] = set()
-        states = host_states.read_all(self._vault, self._survey.slot_notes)
+        out_of_service = standing.find_out_of_service(self._vault, self._survey.slot_notes)
         for host, notes in self._survey.slot_notes.items():
-            if not states[host].is_out_of_service:
+            if host not in out_of_service:
                 current_ids.update(note.key_id for note in slot_notes.find_current(notes).values())
         keys = self._survey.keys
         return {key_id for key_id in keys if keys[key_id].key.disk_record and keys[key_id].is_recoverable} - current_ids

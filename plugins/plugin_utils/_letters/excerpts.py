@@ -19,11 +19,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import RETIRE_REVISION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     alarms,
     current_revisions,
     destroyed_archives,
-    freezes,
     records,
     stored_shares,
 )
@@ -101,7 +101,7 @@ def read_letter_objects(source: Vault, addressee: Addressee, step: Step, scope: 
         if step.name in _STEPS_WITH_SHARES:
             stored_shares.read(vault, [paths.share(agent_id, digest) for digest in own_digests])
         if step.name in ("approve", "unfreeze"):
-            freezes.find_frozen(vault, valid)
+            freeze_standing.find_frozen(vault, valid)
         if step.name in ("approve", "unfreeze", "decide"):
             alarms.read(vault, valid)
         if step.name == "decide":

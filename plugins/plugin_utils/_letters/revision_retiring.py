@@ -17,11 +17,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import RETIRE_REVISION
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import retired_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    retired_revisions,
+    retirement_waits,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits, revision_retirement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import (
     REASON,
     RevisionRetirement,

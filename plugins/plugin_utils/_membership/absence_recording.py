@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences, agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences, agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, build_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate, groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences, agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences, agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _DEFAULT_THRESHOLD = _options.RECOVERY_GROUPS["recovery_groups"]["options"]["threshold"]["default"]

@@ -87,10 +87,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.typed_values import (
     refuse_surrounding_whitespace,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     destroyed_archives,
     freezes,
-    host_states,
     key_holders,
     records,
     stored_shares,
@@ -162,7 +162,7 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
     refuse_surrounding_whitespace([settings["key_owner"], *(item["key_owner"] for item in job.items)], "key_owner")
     _record_absent_agents(host, settings)
     groups, recipients, layer_warnings = read_groups(settings)
-    host_states.require_in_service(host.vault, host.name)
+    standing.require_in_service(host.vault, host.name)
     locations = [item["key"] for item in job.items]
     expected = lost_keys.find_expected_keys(
         host.vault, host.name, locations, placement.expected, placement.other_locations

@@ -72,14 +72,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     CheckContext,
     IssuerContext,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificate_standing,
+    host_claims,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-    host_states,
     issuer_notes,
     key_notes,
-    revoked_cas,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import shared_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import departed_certificates
 
@@ -151,7 +153,7 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
         OptionError: An issuer's settings are malformed; nothing was changed.
     """
     host = job.host
-    host_states.require_in_service(host.vault, host.name)
+    standing.require_in_service(host.vault, host.name)
     items = job.items
     for item in items:
         if item["issuer"] is not None:
@@ -253,11 +255,7 @@ def _plan_item(
 def _reuse_earlier_order(host: ManagedHost, plan: CertificatePlan) -> CertificatePlan:
     """Return the plan with the uninstalled certificate that the host has kept, if that is usable and not revoked."""
     certificate = certificate_plans.find_uninstalled_certificate(plan)
-    if certificate is None:
-        return plan
-    if host.vault is not None and key_notes.find_revoked(host.vault, [canonical.hash_bytes(certificate.facts.der)]):
-        return plan
-    if revoked_cas.find_invalid(host.vault, [revoked_cas.Leaf.of(certificate.parts)]):
+    if certificate is None or certificate_standing.find_revoked(host.vault, [Leaf.of(certificate.parts)]):
         return plan
     return certificate_plans.use_uninstalled_certificate(plan, certificate)
 
@@ -293,12 +291,12 @@ def _check_foreign_certificate(host: ManagedHost, plan: CertificatePlan, predict
 
 def _exclude_banned_keys(host: ManagedHost, plans: Sequence[CertificatePlan]) -> list[CertificatePlan]:
     """Return the plans, with an error for each key that is banned as compromised."""
-    banned = bans.find(host.vault, [plan.csr.content.key_id for plan in plans if plan.csr])
+    banned = standing.find_banned(host.vault, [plan.csr.content.key_id for plan in plans if plan.csr])
     checked = []
     for plan in plans:
         try:
             if plan.csr and plan.csr.content.key_id in banned:
-                bans.require_not_banned(host.vault, {plan.item["certificate"]: plan.csr.content.key_id})
+                standing.require_not_banned(host.vault, {plan.item["certificate"]: plan.csr.content.key_id})
             checked.append(plan)
         except BannedRefused as error:
             checked.append(replace(plan, error={"class": type(error).__name__, "message": str(error)}))

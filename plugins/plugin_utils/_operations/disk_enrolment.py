@@ -46,7 +46,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import KeyFacts, Rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
@@ -80,7 +81,7 @@ def enrol(job: DiskEnrolment, volumes: object = None, rotation: Rotation | None 
     state = _inspect(job, volumes)  # 1
     disks = _select(state, rotation)
     if disks:
-        host_states.require_in_service(host.vault, host.name)
+        standing.require_in_service(host.vault, host.name)
     if not host.check_mode:
         state.save(host.vault, host.name)
 
@@ -142,7 +143,7 @@ def _read_key_facts(job: DiskEnrolment, disks: Sequence[Disk], rotation: Rotatio
     rows = [disk_archives.describe_enrolled_key(note) for note in notes]
     prediction = _predict_archives(job, rows, on_refusal="skip")
 
-    banned = bans.find(job.host.vault, key_ids)
+    banned = standing.find_banned(job.host.vault, key_ids)
     released: list[str] = []
     if rotation and rotation.compromised:
         banned = banned.union(rotation.compromised)
@@ -157,7 +158,7 @@ def _refuse_absent_keys(host: ManagedHost, state: HostDisks, rotation: Rotation)
     """Fail the devices that show another volume than one whose key must be replaced now."""
     key_ids = [note.key_id for disk in state.disks for note in state.list_absent_notes(disk)]
     if key_ids:
-        banned = {*bans.find(host.vault, key_ids), *rotation.compromised}
+        banned = {*standing.find_banned(host.vault, key_ids), *rotation.compromised}
         disk_plans.refuse_absent_keys(state, rotation.key_ids, banned)
 
 
@@ -170,7 +171,7 @@ def _find_exposed(host: ManagedHost, state: HostDisks, rotation: Rotation | None
     key_ids = [mark for mark in marks if re.fullmatch("[0-9a-f]{64}", mark)]
     if not key_ids:
         return set()
-    exposed = set(bans.find(host.vault, key_ids))
+    exposed = set(standing.find_banned(host.vault, key_ids))
     if rotation:
         exposed.update(released_disk_keys.find_released(host.vault, key_ids))
     return exposed

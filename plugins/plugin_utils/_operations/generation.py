@@ -57,9 +57,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     layered_archives,
     lost_keys,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-    host_states,
     key_notes,
     observed_keys,
     signing_register,
@@ -134,7 +133,7 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
         host.vault.require_writable()  # 1
         absence_recording.record_absent(host.vault, job.recovery_groups)
     if any(item["state"] == "present" for item in job.items):
-        host_states.require_in_service(host.vault, host.name)
+        standing.require_in_service(host.vault, host.name)
 
     locations = [item["key"] for item in job.items]
     declared = [*locations, *job.placement.other_locations]
@@ -290,9 +289,9 @@ def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
         key_notes.add_certificates(host.vault, certificates)
 
     try:
-        bans.require_not_banned(host.vault, key_ids)
+        standing.require_not_banned(host.vault, key_ids)
     except BannedRefused:
-        banned = bans.find(host.vault, key_ids.values())
+        banned = standing.find_banned(host.vault, key_ids.values())
         with host.log.refusals_recorded("provision", sorted(banned)):
             raise
     return key_notes.warn_of_reappeared_keys(host.vault, host.name, key_ids)
@@ -409,7 +408,7 @@ def _confirm_removals(
         expected = _release_identities(host, [removal.key for removal in unconfirmed], expected)
         request = protocol.ProvisionRequest(belongs=sorted(expected.in_task), confirmed=confirmed)
         request["occasion"] = job.occasion
-        request["banned"] = sorted({*job.stolen, *bans.find(host.vault, undecided)}.intersection(undecided))
+        request["banned"] = sorted({*job.stolen, *standing.find_banned(host.vault, undecided)}.intersection(undecided))
         request["used"] = _select_used(host, undecided)
         if job.placement.other_locations:
             request["others"] = list(job.placement.other_locations)

@@ -35,9 +35,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     chosen_certificates,
-    host_states,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.chosen_certificates import Claim
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
@@ -151,7 +151,7 @@ def _is_fresh(other: IssuedCertificate, plan: CertificatePlan) -> bool:
 
 def _is_shared(context: Context, claim: Claim, key_id: str) -> bool:
     """Return whether another host has the key. A key's only host gets a new certificate whenever it asks for one."""
-    if claim.host != context.host and not host_states.read(context.vault, claim.host).is_out_of_service:
+    if claim.host != context.host and not standing.read_host(context.vault, claim.host).is_out_of_service:
         return True
     sharers = shared_keys.find_sharers(context.vault, context.host, [key_id], context.hosts)
     return key_id in sharers and bool(sharers[key_id].using)

@@ -19,8 +19,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    host_states,
     key_notes,
     location_notes,
     observed_keys,
@@ -45,7 +45,7 @@ def find_former(vault: Vault | None, host: str, items: Sequence[KeyItem], others
     declared = [*(item["key"] for item in items), *others]
     known = _select(token_users.read_recorded(vault, [host])[host], declared)
     unrecorded = [item for item in wanted if item["key"] not in known]
-    if unrecorded and host_states.read(vault, host).state != host_states.REBUILT:
+    if unrecorded and not standing.read_host(vault, host).is_rebuilt:
         earlier = _select(token_users.list_certified(observed_keys.read_all(vault, [host])[host]), declared)
         if any(item["usage"] == _CA_USAGE for item in unrecorded):
             earlier.update(_select(_read_registered_ca_keys(vault, host), declared))

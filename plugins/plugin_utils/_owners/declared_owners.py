@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._options import S
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -94,7 +95,7 @@ def find_departed(vault: Vault | None, items: Sequence[OwnedItem]) -> dict[Owned
     people: set[str] = set()
     for item in items:
         people |= item.people
-    departed = departures.find_owners(vault, people)
+    departed = standing.find_departed_owners(vault, people)
     return {item: min(item.people & departed) for item in items if item.people & departed}
 
 

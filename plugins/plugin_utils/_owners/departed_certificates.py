@@ -12,7 +12,7 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OwnerRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -23,8 +23,8 @@ def refuse(vault: Vault | None, plans: Sequence[CertificatePlan]) -> list[Certif
     for plan in plans:
         if plan.csr and plan.needs_certificate:
             people_by_key_id[plan.csr.content.key_id] = certified_names.read_csr(plan.csr.content).list_people("")
-    departed_keys = departures.find_keys(vault, people_by_key_id)
-    departed_people = departures.find_owners(vault, frozenset().union(*people_by_key_id.values()))
+    departed_keys = standing.find_departed_keys(vault, people_by_key_id)
+    departed_people = standing.find_departed_owners(vault, frozenset().union(*people_by_key_id.values()))
 
     checked = []
     for plan in plans:

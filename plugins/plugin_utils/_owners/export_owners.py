@@ -12,6 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -31,7 +32,7 @@ def read(options: Options) -> dict[str, str]:
 
 def find_withheld(vault: Vault | None, owners: Mapping[str, str]) -> dict[str, str]:
     """Return a warning by the destination of each export whose owner has left."""
-    departed = departures.find_owners(vault, filter(None, owners.values()))
+    departed = standing.find_departed_owners(vault, filter(None, owners.values()))
     warnings = {}
     for dest, owner in owners.items():
         if departures.normalize(owner) in departed:

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import ObservedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import Ownership
@@ -54,8 +55,8 @@ def keep(
     if not recorded_owners:
         return OwnedKeys(list(items), [])
 
-    departed_keys = departures.find_keys(vault, (str(rows[index]["key_id"]) for index in recorded_owners))
-    departed_owners = departures.find_owners(vault, recorded_owners.values())
+    departed_keys = standing.find_departed_keys(vault, (str(rows[index]["key_id"]) for index in recorded_owners))
+    departed_owners = standing.find_departed_owners(vault, recorded_owners.values())
     kept = OwnedKeys(list(items), [])
     for index, owner in recorded_owners.items():
         if rows[index]["key_id"] in departed_keys or departures.normalize(owner) in departed_owners:
@@ -98,7 +99,7 @@ def mark_reassigned(vault: Vault, items: Sequence[declared_owners.OwnedItem], ke
     if not key_ids:
         return
 
-    departed_keys = departures.find_keys(vault, key_ids.values())
+    departed_keys = standing.find_departed_keys(vault, key_ids.values())
     candidates = [item for item, key_id in key_ids.items() if key_id in departed_keys]
     skipped = declared_owners.find_departed(vault, candidates)
     for item in candidates:

@@ -22,16 +22,14 @@ from dataclasses import dataclass
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, ServiceError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import Previous, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-    reported_revocations,
-    revoked_cas,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_states import Observation, State
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -268,7 +266,7 @@ def evaluate(row: Row, notification: Notification, outcome: Round) -> Verdict:
 
 def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None:
     """Return why a previous key or certificate must not be used again, or None."""
-    if bans.find(vault, [previous["key_id"]]):
+    if standing.find_banned(vault, [previous["key_id"]]):
         return "the previous key is banned as compromised"
     if not previous["certificate"]:
         return None
@@ -279,9 +277,11 @@ def find_restore_obstacle(previous: Previous, vault: Vault | None) -> str | None
         return "the previous certificate is unreadable"
     if certificate.validity[1] <= times.now():
         return "the previous certificate has expired"
-    if vault is not None and reported_revocations.find(vault, [canonical.hash_bytes(certificate.facts.der)]):
+    leaf = Leaf.of(certificate.parts)
+    cause = certificate_standing.find_revoked(vault, [leaf]).get(leaf)
+    if cause is RevocationCause.OWN:
         return "the previous certificate is revoked"
-    if revoked_cas.find_invalid(vault, [revoked_cas.Leaf.of(certificate.parts)]):
+    if cause is RevocationCause.OF_CA:
         return "the previous certificate is from a banned or revoked CA"
     return None
 

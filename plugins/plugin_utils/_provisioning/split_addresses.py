@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cache, partial
 from itertools import islice
 
@@ -22,11 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     address_hosts,
-    bans,
-    host_states,
     key_notes,
     observed_keys,
     records,
@@ -52,13 +51,13 @@ class Context:
 
 @dataclass(frozen=True, order=True)
 class _Key:
-    """A host's key with an unexpired certificate, whose digest is ``digest``. The newest sorts last."""
+    """A host's key with an unexpired certificate. The newest sorts last."""
 
     not_before: str
     host: str
     location: str
     key_id: str
-    digest: str
+    certificate: observed_keys.Certificate = field(compare=False)
 
 
 def warn(context: Context, items: Iterable[Mapping[str, object]]) -> list[str]:
@@ -95,7 +94,7 @@ def _group_by_address(host: str, recorded: ObservedKeys) -> dict[str, list[_Key]
         certificate = observed.certificate
         if certificate is None or certificate.not_after <= now:
             continue
-        key = _Key(certificate.not_before, host, location, certificate.key_id, certificate.digest)
+        key = _Key(certificate.not_before, host, location, certificate.key_id, certificate)
         for address in certificate.recipients.split():
             keys.setdefault(address, []).append(key)
     return keys
@@ -103,7 +102,7 @@ def _group_by_address(host: str, recorded: ObservedKeys) -> dict[str, list[_Key]
 
 def _read_keys(vault: Vault, host: str) -> dict[str, list[_Key]]:
     """Return another host's keys by address; none if it is retired or compromised."""
-    if host_states.read(vault, host).is_out_of_service:
+    if standing.read_host(vault, host).is_out_of_service:
         return {}
     return _group_by_address(host, observed_keys.read_all(vault, [host])[host])
 
@@ -129,9 +128,9 @@ def _find_difference(vault: Vault, first: list[_Key], second: list[_Key]) -> tup
     if not unshared_ids:
         return None
     keys = first + second
-    revoked = key_notes.find_revoked(vault, [key.digest for key in keys])
-    banned = bans.find(vault, [key.key_id for key in keys])
-    usable = [key for key in keys if key.digest not in revoked and key.key_id not in banned]
+    revoked = certificate_standing.find_revoked(vault, [key.certificate for key in keys])
+    banned = standing.find_banned(vault, [key.key_id for key in keys])
+    usable = [key for key in keys if key.certificate not in revoked and key.key_id not in banned]
 
     replaced_ids = {note["key_id"] for note in key_notes.read_replacements(vault, unshared_ids)}
     unshared = [key for key in usable if key.key_id in unshared_ids]

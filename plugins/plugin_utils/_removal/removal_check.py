@@ -36,9 +36,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives, freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    absences,
+    destroyed_archives,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey
@@ -171,7 +174,7 @@ def _find_archive_refusal(
         return _build_refusal(NotArchivedRefused, removal, cause, f"To remove this copy too, {_offer_waiver(removal)}")
     freeze = archives.frozen.get(removal.key_id)
     if freeze and not freeze.lifted_for:
-        remedy = f"Have {freezes.offer_unfreezing(removal.key_id)}, or {_offer_waiver(removal)}"
+        remedy = f"Have {freeze_standing.offer_unfreezing(removal.key_id)}, or {_offer_waiver(removal)}"
         return _build_refusal(FrozenRefused, removal, f"it is frozen ({freeze.reason})", remedy)
     if not archives.is_confirmed(removal.key_id, removal.sealed_key):
         refusal = _build_unarchived_refusal(removal, has_vault=True)

@@ -32,7 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states, token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -150,7 +151,7 @@ def find_obstacles(
     shareable = {location: key_id for location, key_id in keys.items() if _is_guarded(location, declarations)}
     if vault is None or not shareable:
         return {}
-    banned = bans.find(vault, shareable.values())
+    banned = standing.find_banned(vault, shareable.values())
     guarded = {location: key_id for location, key_id in shareable.items() if key_id not in banned}
     if not guarded:
         return {}
@@ -201,8 +202,7 @@ def _find_declaring(vault: Vault, location: str, key_id: str, hosts: set[str], d
             is_same_label = key in own or (host in former_users and key.identity in identities)
             if is_same_label and not _has_given_up_predecessor(vault, host, key, location):
                 declaring.add(host)
-    states = host_states.read_all(vault, declaring)
-    return {host for host in declaring if not states[host].is_out_of_service}
+    return declaring - standing.find_out_of_service(vault, declaring)
 
 
 def _has_given_up_predecessor(vault: Vault, host: str, declared: SharedKey, location: str) -> bool:

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    agent_proofs,
     current_revisions,
     destroyed_archives,
     stored_shares,
@@ -36,7 +37,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.r
     ValidRevisions,
     list_agents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage, share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import (

@@ -43,15 +43,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     records,
     retired_revisions,
+    retirement_waits,
     stored_shares,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.retirement_waits import WaitingPeriod
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits, share_statements
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import (
     ObsoleteArchive,
     list_current_agents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.retirement_waits import WaitingPeriod
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

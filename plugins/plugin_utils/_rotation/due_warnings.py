@@ -19,9 +19,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     HostFacts,
     InstalledCertificate,
     KeyOptions,
-    RevocationCause,
     VaultFacts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

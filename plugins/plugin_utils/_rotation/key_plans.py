@@ -41,11 +41,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     HostFacts,
     InstalledCertificate,
     KeyOptions,
-    RevocationCause,
     Successor,
     SuppliedCertificate,
     VaultFacts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 
 _SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
 

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -59,7 +60,7 @@ def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) 
             generation_times[key_id] = recorded_time
 
     archived = frozenset(key_id for key_id, series in revisions.items() if series)
-    return KeyRecords(generation_times, archived, bans.read_times(vault, sealed_keys))
+    return KeyRecords(generation_times, archived, standing.read_ban_times(vault, sealed_keys))
 
 
 def read_first_time(vault: Vault, key_id: str) -> datetime.datetime | None:

@@ -29,13 +29,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     HostFacts,
     InstalledCertificate,
     KeyOptions,
-    RevocationCause,
     Successor,
     SuppliedCertificate,
     VaultFacts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    departures,
     fresh_successors,
     issuer_notes,
 )
@@ -254,7 +254,7 @@ def _add_departed_successors(records: KeyRecords, keys: Sequence[InspectedKey], 
     successors = [key.row["next_key_id"] for key in keys if key.row["next_key_id"]]
     if not successors:
         return records
-    return replace(records, departed_successors=departures.find_keys(vault, successors))
+    return replace(records, departed_successors=standing.find_departed_keys(vault, successors))
 
 
 def _is_to_be_replaced(key: PlannedKey, criteria: Criteria) -> bool:

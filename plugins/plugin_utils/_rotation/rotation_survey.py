@@ -20,11 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export_info, key_services
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import CERTIFICATES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    host_states,
     managed_keys,
     observed_keys,
-    reported_revocations,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import Inspection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
@@ -49,7 +48,7 @@ def survey(state: RotationState, peers: Peers) -> None:
     services = None
     exports = None
     if state.list_open():
-        host_states.require_in_service(state.host.vault, state.host.name)
+        standing.require_in_service(state.host.vault, state.host.name)
         _look_after_issuers(state, peers)
         if not state.criteria.compromised:
             _stop_departed(state)  # before the inspection, because the owner may have taken their card
@@ -122,7 +121,7 @@ def _needs_certificate(state: RotationState, key: str) -> bool:
     start = times.parse(certificate.not_before)
     end = times.parse(certificate.not_after)
     is_due = due_dates.compute_due_time(start, end, state.criteria.ahead) <= state.criteria.now
-    return is_due or bool(reported_revocations.find(vault, [certificate.digest]))
+    return is_due or bool(certificate_standing.find_revoked(vault, [certificate]))
 
 
 def _look_after_issuers(state: RotationState, peers: Peers) -> None:
@@ -230,7 +229,7 @@ def _find_undeclared(state: RotationState) -> dict[str, str]:
         )
     except VaultForbidden:  # provisioning warns that the credential lacks this right
         return {}
-    if not undeclared or host_states.read(state.host.vault, state.host.name).is_out_of_service:
+    if not undeclared or standing.read_host(state.host.vault, state.host.name).is_out_of_service:
         return {}
     return undeclared
 

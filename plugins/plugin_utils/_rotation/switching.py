@@ -37,9 +37,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
     key_notes,
     records,
     token_users,
@@ -145,7 +144,7 @@ def _check_successors(
 ) -> protocol.SwitchRequest:
     """Refuse successors that are banned or lack an archive, store their certificates, and return the host's proof."""
     ready = [row for row in rows if row["state"] == "ready"]
-    bans.require_not_banned(host.vault, {row["next"]: get_next_key_id(row) for row in ready})
+    standing.require_not_banned(host.vault, {row["next"]: get_next_key_id(row) for row in ready})
     if host.vault and not host.check_mode:
         _store_certificates(host, ready)
     confirmed = _confirm_archives(host, [row for row in ready if row["needs_archive"]], revisions)
@@ -203,7 +202,7 @@ def _check_old_keys(job: Switching, rows: Sequence[CheckedRow]) -> list[str]:
     unkept = [row for row in rows if row["state"] == "ready" and row["is_lost_at_switch"]]
     key_ids = [str(row["key_id"]) for row in unkept]
     key_ids += [str(row["old_key_id"]) for row in rows if row["state"] == "switched"]
-    banned = {*job.stolen, *bans.find(job.host.vault, key_ids)}.intersection(key_ids)
+    banned = {*job.stolen, *standing.find_banned(job.host.vault, key_ids)}.intersection(key_ids)
 
     items = {item["key"]: item for item in job.items}
     for row in unkept:
@@ -262,7 +261,7 @@ def _select_irreversible(job: Switching, rows: Sequence[protocol.Row], revisions
     The vault notes the others as replaced only when they are finished. A note is permanent, and a restored key that
     had one would be reported as having reappeared.
     """
-    banned = bans.find(job.host.vault, [row["old_key_id"] for row in rows])
+    banned = standing.find_banned(job.host.vault, [row["old_key_id"] for row in rows])
     locations = _locate_keys(job)
     irreversible = []
     for row in rows:

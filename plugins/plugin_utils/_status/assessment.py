@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import loc
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow.deposits import Deposit
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import FrozenKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.freeze_standing import FrozenKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
 
 # The reasons why a key is not recoverable.

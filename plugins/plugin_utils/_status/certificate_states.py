@@ -25,15 +25,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     InstalledCertificate,
     KeyOptions,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-    departures,
-    host_states,
     key_notes,
     observed_cas,
     observed_keys,
-    reported_revocations,
-    revoked_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
     Certificate,
@@ -68,16 +64,16 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
     """Evaluate what the vault has about the certificates of these hosts. ``events`` has the log's recoveries."""
     now = times.now()
     keys_by_host = observed_keys.read_all(vault, hosts)
-    standing = _Standing(vault, keys_by_host)
+    noted = _NotedStates(vault, keys_by_host)
     sightings = key_sightings.find(vault, keys_by_host, events)
     rows = []
     in_use = []
     unrecorded = []
     for host, keys in sorted(keys_by_host.items()):
-        if not keys and host != "localhost" and host not in standing.out_of_service:
+        if not keys and host != "localhost" and host not in noted.out_of_service:
             unrecorded.append(host)
         for key, observed in sorted(keys.items()):
-            state = standing.find_state(host, observed) or _evaluate_dates(observed, now)
+            state = noted.find_state(host, observed) or _evaluate_dates(observed, now)
             if observed.is_rolled_back and state in (*IN_TIME, UNKNOWN):
                 state = ROLLED_BACK
             sighting = sightings.get((host, key)) if state == UNKNOWN else None
@@ -89,7 +85,7 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
     return CertificateReport(rows, _summarize(rows, _describe_cas(vault, in_use, now), unrecorded))
 
 
-class _Standing:
+class _NotedStates:
     """What the vault notes about the recorded keys and their hosts, apart from dates."""
 
     def __init__(self, vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> None:
@@ -100,14 +96,11 @@ class _Standing:
             certificates += own
             replacement_paths += [key_notes.build_replacement_path(item.key_id, host) for item in own]
 
-        states = host_states.read_all(vault, keys_by_host)
         key_ids = {certificate.key_id for certificate in certificates}
-        self.out_of_service = {host for host, state in states.items() if state.is_out_of_service}
-        self._departed = departures.find_keys(vault, key_ids)
-        self._banned = bans.find(vault, key_ids)
-        self._revoked = reported_revocations.find(vault, [certificate.digest for certificate in certificates])
-        chains = {certificate.chain for certificate in certificates}
-        self._revoked_cas = revoked_cas.read(vault, [certificate.ca_id for certificate in certificates], chains)
+        self.out_of_service = standing.find_out_of_service(vault, keys_by_host)
+        self._departed = standing.find_departed_keys(vault, key_ids)
+        self._banned = standing.find_banned(vault, key_ids)
+        self._revoked = certificate_standing.find_revoked(vault, certificates)
         self._replacement_paths = vault.exists(replacement_paths)
 
     def find_state(self, host: str, observed: ObservedKey) -> str | None:
@@ -121,16 +114,11 @@ class _Standing:
             return WITHDRAWN
         if certificate.key_id in self._banned:
             return "banned"
-        if certificate.digest in self._revoked or self._is_from_revoked_ca(certificate):
+        if certificate in self._revoked:
             return "revoked"
         if key_notes.build_replacement_path(certificate.key_id, host) in self._replacement_paths:
             return "replaced"
         return None
-
-    def _is_from_revoked_ca(self, certificate: Certificate) -> bool:
-        if certificate.is_self_signed:
-            return False
-        return self._revoked_cas.invalidates(certificate.ca_id, certificate.chain)
 
 
 def _parse_dates(certificate: Certificate) -> InstalledCertificate:

@@ -17,11 +17,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     destroyed_archives,
-    freezes,
-    host_states,
     location_notes,
     records,
     stored_shares,
@@ -134,8 +133,8 @@ def _resolve_renamed_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Col
 def _mark_retired_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Collection[str]) -> list[ArchivedKey]:
     """Return the archived keys, with ``is_host_retired`` set."""
     last_hosts = {key.key_id: key.revisions[-1].host for key in keys if key.is_without_host(hosts)}
-    states = host_states.read_all(vault, last_hosts.values())
-    retired_ids = {key_id for key_id, host in last_hosts.items() if states[host].state == host_states.RETIRED}
+    retired = standing.find_retired(vault, last_hosts.values())
+    retired_ids = {key_id for key_id, host in last_hosts.items() if host in retired}
     return [replace(key, is_host_retired=True) if key.key_id in retired_ids else key for key in keys]
 
 
@@ -225,7 +224,7 @@ class _ArchiveReader:
 
         all_parts = frozenset().union(*parts.values())
         intact = self._find_intact(all_parts)
-        frozen = freezes.find_frozen(self._vault, self._filter_frozen(entries), entries)
+        frozen = freeze_standing.find_frozen(self._vault, self._filter_frozen(entries), entries)
         held = self._find_held(self._filter_held(entries))
         marked = self._filter_marked_destroyed(entries)
         destroyed = destroyed_archives.find(self._vault, marked)

@@ -17,7 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.released_disk_keys import Release
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -45,7 +46,7 @@ def read_rows(vault: Vault, survey: Survey, hosts: Collection[str]) -> list[Volu
     valid_ids: list[str] = []
     for notes in survey.slot_notes.values():
         valid_ids.extend(note.key_id for note in notes if note.state == slot_notes.VALID)
-    banned = bans.find(vault, valid_ids)
+    banned = standing.find_banned(vault, valid_ids)
     releases = released_disk_keys.find_released(vault, valid_ids)
 
     rows = {(row["host"], row["uuid"]): row for row in _list_archived(survey)}
@@ -63,7 +64,7 @@ def read_rows(vault: Vault, survey: Survey, hosts: Collection[str]) -> list[Volu
                 host=host, uuid=uuid, device=note.device, key_id=note.key_id, state=state, detail=detail
             )
 
-    states = host_states.read_all(vault, survey.slot_notes)
+    states = standing.read_hosts(vault, survey.slot_notes)
     for (host, _uuid), row in rows.items():
         if states[host].is_out_of_service:
             row.update({"state": WITHDRAWN, "detail": f"its host is {states[host].state}"})

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import describe_problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     freezes,
@@ -86,7 +87,7 @@ def _approve_unfreezing(task: ControllerTask[protocol.Options]) -> TaskResult:
     poll = lift_statement.build_poll(key_id, freeze_id, approvals)
     unfrozen: frozenset[int] = frozenset()
     if current_freeze_id == freeze_id:
-        unfrozen = freezes.find_unfrozen_revisions(valid, poll, superseded)
+        unfrozen = freeze_standing.find_unfrozen_revisions(valid, poll, superseded)
 
     signers = _list_signers(valid, poll)
     host_rows: list[protocol.UnfreezeRow] = reply.raw["results"]

@@ -41,11 +41,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     shared_hsm_keys,
     unseen_hosts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     host_states,
     key_notes,
     token_users,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
@@ -53,7 +55,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
 
 #: The recorded state of each host of the run: those of this task, and ``other_hosts``.
-_States = Mapping[str, host_states.HostState]
+_States = Mapping[str, standing.HostState]
 
 
 @dataclass
@@ -101,7 +103,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
 
     of_other_vaults = set(filter(task.uses_other_vault, set(params["other_hosts"]).intersection(task.hosts)))
     other_hosts = [host for host in params["other_hosts"] if host not in of_other_vaults]
-    states = host_states.read_all(task.vault, [*hosts, *other_hosts])
+    states = standing.read_hosts(task.vault, [*hosts, *other_hosts])
     if params["rebuilt"]:
         return _return_to_service(task, hosts, states)
 
@@ -124,7 +126,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
 
     changed = bool(revoked.newly_revoked)
     for host in hosts:
-        if (params["record"] or params["finish"]) and states[host].state != host_states.RETIRED:  # 4
+        if (params["record"] or params["finish"]) and not states[host].is_retired:  # 4
             _record_host_state(task, host, host_states.RETIRED)
             changed = True
         if params["finish"]:  # 5
@@ -186,7 +188,7 @@ def _plan_host(
     unrecoverable = retiring_keys.list_unrecoverable(survey, proven - present)
     if params["found"] is not None:
         # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
-        blocking = [] if states[host].state == host_states.RETIRED else unrecoverable
+        blocking = [] if states[host].is_retired else unrecoverable
         retiring_keys.require_recoverable(
             task.vault, params["recovery_groups"], keys_to_remove, selection.obstacles, blocking
         )
@@ -274,7 +276,7 @@ def _return_to_service(task: ControllerTask[protocol.Options], hosts: Sequence[s
         if known.state not in (host_states.RETIRED, host_states.REBUILT):
             remedy = offer("Correct the name, or leave it out", "correct")
             raise OptionError(f"rebuilt: {host} is not retired. {remedy}")
-    retired = [host for host in hosts if states[host].state == host_states.RETIRED]
+    retired = [host for host in hosts if states[host].is_retired]
     for host in retired:
         _record_host_state(task, host, host_states.REBUILT)
     return {
@@ -288,7 +290,7 @@ def _return_to_service(task: ControllerTask[protocol.Options], hosts: Sequence[s
     }
 
 
-def _read_search(params: protocol.Options, host: str, state: host_states.HostState) -> HostSurvey:
+def _read_search(params: protocol.Options, host: str, state: standing.HostState) -> HostSurvey:
     """Parse the option ``found``: the result of searching a host for private keys; empty if the host no longer exists.
 
     Raises:
@@ -332,10 +334,10 @@ def _list_certificates_left_valid(vault: Vault, survey: Survey, reasons: Mapping
     ``reasons`` maps the IDs of these keys to the reason why they stay in use.
     """
     certificates = revocations.read_certificates(vault, survey, reasons.keys(), ())
-    revoked = key_notes.find_revoked(vault, (certificate.digest for certificate in certificates))
+    revoked = certificate_standing.find_revoked(vault, [Leaf(certificate.der) for certificate in certificates])
     lines = []
     for certificate in certificates:
-        if certificate.digest not in revoked:
+        if Leaf(certificate.der) not in revoked:
             lines.append(f"{certificate.summary}: {reasons[certificate.key_id]}")
     return lines
 

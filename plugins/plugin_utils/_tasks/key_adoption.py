@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import adoption_text, audit_files
 
 _HEADER = "# Written by keyops.lifecycle.adopt, which never replaces this file once you edit it. Checksum: "
@@ -145,12 +145,12 @@ def _block_banned_keys(
     Raises:
         HostRefused: The host itself is compromised or retired.
     """
-    host_states.require_in_service(task.vault, task.host)
+    standing.require_in_service(task.vault, task.host)
 
     rows = task.params["found"].get("results") or ()
     key_rows = [row for row in rows if isinstance(row, Mapping) and row.get("key_id")]
     key_ids = [check_id(str(row["key_id"]), "found") for row in key_rows]
-    banned_key_ids = bans.find(task.vault, key_ids)
+    banned_key_ids = standing.find_banned(task.vault, key_ids)
     banned_paths = adoption_text.read_sentences([row.get("key") for row in key_rows if row["key_id"] in banned_key_ids])
 
     obstacle = (

@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.reque
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import (
     RecordProblem,
@@ -113,7 +114,7 @@ def _iterate_archive_facts(vault: Vault, listing: Iterator[_RecordPaths]) -> Ite
     while paths_by_key := dict(islice(listing, _KEYS)):
         revisions_by_key = records.read_revisions(vault, paths_by_key)
         freezes_by_key = freezes.read_contents(vault, paths_by_key)
-        frozen = freezes.evaluate_freezes(vault, freezes_by_key)
+        frozen = freeze_standing.evaluate_freezes(vault, freezes_by_key)
         registered = _find_registered(vault, paths_by_key)
         freeze_problems = _find_freeze_problems(vault, freezes_by_key, revisions_by_key)
 
@@ -139,7 +140,7 @@ def _build_archive_facts(
     key_id: str,
     all_revisions: tuple[RevisionOrProblem, ...],
     record_paths: list[str],
-    frozen_key: freezes.FrozenKey | None,
+    frozen_key: freeze_standing.FrozenKey | None,
     is_registered: bool | None,
 ) -> protocol.ArchiveFacts:
     """Describe one archived key: its record's revisions, its certificates, any block on recovery, and problems.

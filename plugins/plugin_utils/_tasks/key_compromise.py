@@ -48,6 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     departures,
@@ -242,7 +243,7 @@ def _refuse_successor(task: ControllerTask[protocol.Options], given_certificates
     if not given_certificates:
         return
     key_id = given_certificates[0].key_id
-    banned = bans.list_all(task.vault)
+    banned = standing.list_banned(task.vault)
     if key_id in banned:
         return
 
@@ -261,7 +262,7 @@ def _log_compromise(task: ControllerTask[protocol.Options], keys: Collection[tup
         task.log.write("compromise", "alarm", keys, detail)
 
 
-def _require_same_incident(host: str, rebuilt: host_states.HostState, reason: str) -> None:
+def _require_same_incident(host: str, rebuilt: standing.HostState, reason: str) -> None:
     """Raise OptionError if a host is declared rebuilt again for another reason, which suggests a new incident."""
     if reason in (rebuilt.reason, rebuilt.compromise_reason):
         return
@@ -286,17 +287,17 @@ def _isolate_host(
     reason = task.params["reason"]
     is_rebuilt = task.params["rebuilt"]
     vault = task.vault
-    previous = host_states.read(vault, host)
-    key_ids = bans.list_for_host(vault, host)
+    previous = standing.read_host(vault, host)
+    key_ids = standing.list_banned_with_host(vault, host)
 
     if is_rebuilt and previous.state not in (host_states.COMPROMISED, host_states.REBUILT):
         remedy = offer("run this without it first", "repeat", keyops_rebuilt="false")
         raise OptionError(f"rebuilt: {host} was not reported as compromised; {remedy}")
-    if previous.state == host_states.REBUILT:
+    if previous.is_rebuilt:
         if is_rebuilt:
             # The keys that the host got after it was rebuilt are not part of this incident.
             proven = host_keys.list_proven(vault, survey, host)
-            banned = bans.find(vault, proven)
+            banned = standing.find_banned(vault, proven)
             if proven.difference(banned):
                 _require_same_incident(host, previous, reason)
             return key_ids | banned, False
@@ -333,11 +334,11 @@ def _list_undecided_keys(task: ControllerTask[protocol.Options], key_ids: set[st
     The compromised host had certificates for these keys, but never proved that it has the private keys.
     """
     host = task.params["host"]
-    if not host or host_states.read(task.vault, host).state == host_states.REBUILT:
+    if not host or standing.read_host(task.vault, host).is_rebuilt:
         return []
     claimed = {certificate.key_id for certificate in key_notes.read_certificates(task.vault, (), host)}
     claimed -= {*key_ids, *task.params["spared"]}
-    return sorted(claimed - bans.find(task.vault, claimed))
+    return sorted(claimed - standing.find_banned(task.vault, claimed))
 
 
 def _find_unknown_key_ids(
@@ -352,7 +353,7 @@ def _find_unknown_key_ids(
     These match nothing in the central archive, in the hosts' search results or in the given certificate.
     """
     unknown = named_key_ids - survey.keys.keys()
-    unknown -= bans.find(task.vault, named_key_ids)
+    unknown -= standing.find_banned(task.vault, named_key_ids)
     unknown -= signing_register.find_registered(task.vault, named_key_ids)
     if unknown:
         certificates = given_certificates + key_notes.read_certificates(task.vault, unknown)
@@ -371,7 +372,7 @@ def _ban_keys(task: ControllerTask[protocol.Options], key_ids: set[str], host_ke
     Args:
         host_key_ids: The keys that were stolen from the compromised host, whose name is stored with them.
     """
-    new_key_ids = sorted(key_ids - bans.find(task.vault, key_ids))
+    new_key_ids = sorted(key_ids - standing.find_banned(task.vault, key_ids))
     if not new_key_ids:
         return False
 
@@ -460,7 +461,7 @@ def _list_remaining_steps(
         steps.append(compromise_steps.explain_stolen_agents(compromised_agents))
 
     host = task.params["host"]
-    if host and host_states.read(task.vault, host).state == host_states.COMPROMISED:
+    if host and standing.read_host(task.vault, host).state == host_states.COMPROMISED:
         unrecoverable = (key_ids & survey.keys.keys()) - _find_recoverable(survey, key_ids)
         needed = [survey.keys[key_id].key for key_id in sorted(unrecoverable)]
         names = [explanations.format_key_name(key) for key in needed if not key.is_destroyed]

@@ -40,11 +40,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     add_warnings,
     explain_malformed_reply,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, host_claims, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-    freezes,
-    host_states,
     signing_register,
     stored_shares,
 )
@@ -169,13 +166,13 @@ def _check_export_allowed(
         return warnings
 
     key_ids = sorted({row["key_id"] for row in rows})
-    host_states.require_in_service(task.vault, task.host)
-    banned = bans.find(task.vault, key_ids)
+    standing.require_in_service(task.vault, task.host)
+    banned = standing.find_banned(task.vault, key_ids)
     banned_keys = {f"a key for {row['dest']}": row["key_id"] for row in rows if row["key_id"] in banned}
-    bans.require_not_banned(task.vault, banned_keys)
+    standing.require_not_banned(task.vault, banned_keys)
 
     registered_usages = signing_register.read_usages(task.vault, key_ids)
-    frozen = freezes.find_frozen(task.vault, key_ids)
+    frozen = freeze_standing.find_frozen(task.vault, key_ids)
     for row in rows:
         key_id = row["key_id"]
         usage = row["usage"]

@@ -53,7 +53,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, observed_keys, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
@@ -105,7 +106,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         task.call(protocol.CLOSE, protocol.DiskKeys(disk_key_ids=list(disk_keys)), keys=items)
 
     warnings = approving_agents.list_former_quorum_warnings(task.vault, reply.results, contents)
-    for key_id in sorted(bans.find(task.vault, key_ids)):
+    for key_id in sorted(standing.find_banned(task.vault, key_ids)):
         warnings.append(
             f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
         )

@@ -32,7 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     kept_predecessors,
     planned_keys,
@@ -54,7 +55,7 @@ _InspectionReply = HostReply[InspectionReply, InspectionRow]
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Report which keys are due for rotation, which old keys are due for removal, and which keys are lost."""
     criteria = read_criteria(task)
-    host_states.require_in_service(task.vault, task.host)
+    standing.require_in_service(task.vault, task.host)
     items = task.params["keys"]
     reply = task.call(INSPECT, None)
     rows = rotation_rows.check_inspection_rows(items, task.policy, reply)

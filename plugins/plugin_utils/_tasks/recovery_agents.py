@@ -49,7 +49,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes, retirement_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
     replies,
     retirement,
@@ -68,7 +68,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retireme
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording, handover_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_policy import FindPolicy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (

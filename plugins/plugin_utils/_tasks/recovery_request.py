@@ -47,12 +47,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, collect_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_owner_option
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     alarms,
     destroyed_archives,
-    freezes,
-    host_states,
     records,
     write_offs,
 )
@@ -102,7 +101,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise OptionError("keys: there is nothing to request; the vault has no matching archived key")
 
     with task.log.refusals_recorded("request", key_ids):
-        host_state = host_states.require_in_service(task.vault, task.host)
+        host_state = standing.require_in_service(task.vault, task.host)
         if archived is None:
             archived = _read_archived_keys(task.vault, key_ids, records.read_revisions(task.vault, key_ids))
         unfrozen = {key_id: archived.revisions[key_id] for key_id in key_ids if key_id not in archived.frozen}
@@ -269,7 +268,7 @@ def _find_destroyed(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
 def _read_archived_keys(vault: Vault, key_ids: Iterable[str], revisions: RevisionsByKey) -> ArchivedKeys:
     """Return the keys' archive records, together with the reason for each key whose recovery is blocked."""
     reasons = {}
-    for key_id, freeze in freezes.find_frozen(vault, key_ids, revisions).items():
+    for key_id, freeze in freeze_standing.find_frozen(vault, key_ids, revisions).items():
         reason = explain_freeze(freeze)
         if reason:
             reasons[key_id] = reason
@@ -317,7 +316,7 @@ def require_archived(key_ids: Iterable[str], key_owner: str, archived: ArchivedK
     for key_id in key_ids:
         if key_id in archived.frozen:
             omit = offer("Request the other keys without it", "correct")
-            unfreeze = freezes.offer_unfreezing(key_id)
+            unfreeze = freeze_standing.offer_unfreezing(key_id)
             raise FrozenRefused(f"key {key_id} is frozen: {archived.frozen[key_id]}. {omit}, or have {unfreeze}")
 
     for key_id in key_ids:

@@ -19,7 +19,7 @@ from auditing.planted_fleet import CHECKOUT, PlantedFleet, run_command, run_on_h
 from prometheus_client.parser import text_string_to_metric_families
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -78,7 +78,7 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
 
 def test_the_archived_key_that_signs_is_frozen_and_alarmed(world: PlantedFleet, first: str) -> None:
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
-        frozen = freezes.find_frozen(vault, [world.ids["signs"]])[world.ids["signs"]]
+        frozen = freeze_standing.find_frozen(vault, [world.ids["signs"]])[world.ids["signs"]]
         events = event_log.verify(vault).events
     assert "chains to the trust anchor CN=root" in frozen.first.evidence[0]
     alarms = [event for event in events if (event.action, event.outcome) == ("audit", "alarm")]
@@ -116,23 +116,25 @@ def test_the_cbom_has_every_key(world: PlantedFleet, first: str) -> None:
 def test_an_agent_lifts_a_freeze_by_the_playbook(world: PlantedFleet, first: str) -> None:
     """The group's threshold is 1. What the second audit says of the key is below."""
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
-        freeze_id = freezes.find_frozen(vault, [world.ids["real"]])[world.ids["real"]].freeze_id
+        freeze_id = freeze_standing.find_frozen(vault, [world.ids["real"]])[world.ids["real"]].freeze_id
     signing_key = str(world.folder / "agents" / "ann" / "signing.key")
     common = {"keyops_key_id": world.ids["real"], "keyops_freeze_id": freeze_id, "keyops_reason": "it was a mistake"}
     common.update(keyops_agent="ann", keyops_agent_signing_key=signing_key, keyops_agent_passphrase="")
     refused = world.play("keyops.lifecycle.lift", **common)
     assert refused.returncode == 2 and "Nothing was signed" in refused.stdout.decode()
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
-        assert world.ids["real"] in freezes.find_frozen(vault, [world.ids["real"]]) and vault.list("lifts/") == []
+        assert (
+            world.ids["real"] in freeze_standing.find_frozen(vault, [world.ids["real"]]) and vault.list("lifts/") == []
+        )
     done = world.play("keyops.lifecycle.lift", **common, keyops_lift_without_asking=True)
     assert done.returncode == 0 and "The key is unfrozen" in done.stdout.decode(), done.stdout.decode()[-3000:]
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
-        assert not freezes.find_frozen(vault, [world.ids["real"]])
+        assert not freeze_standing.find_frozen(vault, [world.ids["real"]])
 
 
 def test_second_audit_mends_accepts_and_alarms_no_more(world: PlantedFleet, first: str) -> None:
     with open_vault({"path": str(world.vault_path)}, check_mode=True) as vault:
-        before, lifted = event_log.read_head(vault).number, not freezes.find_frozen(vault, [world.ids["real"]])
+        before, lifted = event_log.read_head(vault).number, not freeze_standing.find_frozen(vault, [world.ids["real"]])
     accepted = [
         {"id": "dual-usage", "host": "host1", "reason": "ticket 1", "expires": str(date.today() + timedelta(days=300))},
         {"id": "KL006", "place": "/srv/*", "reason": "ticket 2", "expires": "2020-01-01"},

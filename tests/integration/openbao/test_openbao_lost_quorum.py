@@ -20,9 +20,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     records,
     retired_revisions,
+    retirement_waits,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 pytestmark = pytest.mark.full

@@ -11,9 +11,12 @@ import ssl
 from agents.lost_quorum import Firm, Officer
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import retired_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences, handover_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import retirement_waits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    absences,
+    retired_revisions,
+    retirement_waits,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handover_states
 
 from .recordings import Load, Recording
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 
 from .recordings import Load
 
@@ -32,7 +32,7 @@ def test_a_departed_key_stays_marked_and_recoverable(load: Load) -> None:
     old = load("departure")
     key_id = outside.key_id(old.directory / "desk1/alice-mail.key")
     with old.open_vault() as vault:
-        assert departures.find_keys(vault, [key_id]) == {key_id}
+        assert standing.find_departed_keys(vault, [key_id]) == {key_id}
     assert outside.key_id(old.recover(key_id, ALICE)) == key_id
 
 

@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.roles.schedule.files.keyops_job.job_files import Job
 from keyops_agent import cli
 
@@ -273,7 +273,7 @@ def test_a_ban_applies_on_another_host(fleet: story.Scene) -> None:
 
 def test_a_ban_names_its_compromised_host(fleet: story.Scene) -> None:
     with story.open_vault({"path": str(fleet.vault_path)}, True) as vault:
-        assert sorted(bans.list_for_host(vault, "stolen")) == read_facts("fleet")["banned"]
+        assert sorted(standing.list_banned_with_host(vault, "stolen")) == read_facts("fleet")["banned"]
 
 
 @pytest.mark.parametrize(("host", "state"), [("stolen", "compromised .*a theft"), ("retired", "retired .*end of life")])

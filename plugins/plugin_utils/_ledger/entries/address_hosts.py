@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -29,7 +29,7 @@ def add(vault: Vault, address: str, host: str, inventory_hosts: Collection[str])
 
     def revise(table: journal.Table) -> journal.Entries:
         entries = {**table.entries, host: {"added": times.format_time(times.now())}}
-        for name, state in host_states.read_all(vault, table.entries.keys() - inventory_hosts).items():
+        for name, state in standing.read_hosts(vault, table.entries.keys() - inventory_hosts).items():
             if state.is_out_of_service:
                 del entries[name]
         return entries

@@ -87,3 +87,8 @@ def require_not_banned(vault: Vault | None, keys: Mapping[str, str | None]) -> N
             f"{', '.join(descriptions)}: reported as compromised, and permanently banned. Replace it: for keys in "
             f"keyops_keys, {remedy}"
         )
+
+
+def parse(content: bytes) -> dict[str, str] | None:
+    """Return the ``key_id``, ``reason``, ``host`` and ``created`` of a stored ban, or None if it is damaged."""
+    return notes.load(content, _FORMAT, ("key_id", "reason", "host"))

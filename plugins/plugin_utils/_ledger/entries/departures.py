@@ -71,6 +71,12 @@ def add_keys(vault: Vault, owner: str, key_ids: Iterable[str]) -> None:
     vault.create(objects)
 
 
+def read_key_owners(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
+    """Return, by key ID, the owner at whose departure each key was marked. The owner may have returned since."""
+    marks = notes.read(vault, map(paths.departed_key, key_ids), _KEY_FORMAT, ("key_id", "key_owner"))
+    return {mark["key_id"]: mark["key_owner"] for mark in marks}
+
+
 def find_keys(vault: Vault | None, key_ids: Iterable[str]) -> frozenset[str]:
     """Return the IDs of the given keys whose owners have left and have not returned; none without a vault."""
     if vault is None:

@@ -11,7 +11,7 @@ requests that it created before it was rebuilt stay void.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
@@ -73,7 +73,7 @@ def _compute_current_state(contents: Iterable[bytes]) -> HostState:
         report = _parse(content)
         is_compromised = report.state == COMPROMISED or (report.state == RETIRED and current.is_compromised)
         compromise_reason = report.reason if report.state == COMPROMISED else current.compromise_reason
-        current = replace(report, is_compromised=is_compromised, compromise_reason=compromise_reason)
+        current = HostState(report.state, report.reason, report.created, is_compromised, compromise_reason)
     return current
 
 
@@ -82,12 +82,28 @@ def read(vault: Vault, host: str) -> HostState:
     return read_all(vault, [host])[host]
 
 
-def _parse(content: bytes) -> HostState:
+@dataclass(frozen=True)
+class Report:
+    """One report about a host. ``state`` is ``compromised``, ``retired`` or ``rebuilt``."""
+
+    state: str
+    reason: str
+    created: str = ""
+
+
+def read_reports(vault: Vault, hosts: Iterable[str]) -> dict[str, list[Report]]:
+    """Return the reports about each host, oldest first."""
+    hosts_by_digest = {notes.hash_host(host): host for host in hosts}
+    series = numbered.read(vault, paths.host_state, hosts_by_digest)
+    return {hosts_by_digest[digest]: list(map(_parse, contents)) for digest, contents in series.items()}
+
+
+def _parse(content: bytes) -> Report:
     """Parse one stored report of a host's state. A damaged report counts as a compromise."""
     note = notes.load(content, _FORMAT, _MEMBERS)
     if note is None or note["state"] not in (COMPROMISED, RETIRED, REBUILT):
-        return HostState(COMPROMISED, "its last note in the vault is damaged")
-    return HostState(note["state"], note["reason"], note["created"])
+        return Report(COMPROMISED, "its last note in the vault is damaged")
+    return Report(note["state"], note["reason"], note["created"])
 
 
 def parse_report(content: bytes) -> tuple[str, str]:

@@ -16,7 +16,8 @@ from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_successor_name
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -73,7 +74,7 @@ def find_changes(
             changes[key_id] = known_owner
     if not changes:
         return {}
-    for key_id in departures.find_keys(vault, changes):
+    for key_id in standing.find_departed_keys(vault, changes):
         del changes[key_id]
     return {current[key_id]: known_owner for key_id, known_owner in changes.items()}
 

@@ -71,6 +71,21 @@ class Leaf:
         """Return the first of these certificates, with its issuers among the others."""
         return cls(parts[0].der, parse_chain(ca_replies.describe_chain(parts)))
 
+    @property
+    def digest(self) -> str:
+        """The SHA-256 fingerprint."""
+        return canonical.hash_bytes(self.der)
+
+    @property
+    def ca_id(self) -> str:
+        """The authority key identifier in hexadecimal, or empty."""
+        return read_ca_id(self.der)
+
+    @property
+    def is_self_signed(self) -> bool:
+        """Whether no CA has issued it. That includes a CSR, and malformed input."""
+        return not _has_issuer(self.der)
+
 
 @dataclass(frozen=True)
 class RevokedCas:
@@ -160,7 +175,7 @@ def _read_keys(vault: Vault, ca_ids: set[str], subordinate_ids: frozenset[str]) 
     """Look up CAs' keys, except those on whose behalf this is done: two CAs may have certified each other."""
     tainted = set()
     dependent = set()
-    for ca_id, key_id in _read_index(vault, ca_ids - subordinate_ids - {""}).items():
+    for ca_id, key_id in read_index(vault, ca_ids - subordinate_ids - {""}).items():
         known = key_notes.read_certificates(vault, [key_id])
         if ca_id not in _list_identifiers(vault, key_id, known):
             continue
@@ -174,7 +189,7 @@ def _read_keys(vault: Vault, ca_ids: set[str], subordinate_ids: frozenset[str]) 
     return RevokedCas(tainted=frozenset(tainted), dependent=frozenset(dependent))
 
 
-def _read_index(vault: Vault, ca_ids: Collection[str]) -> dict[str, str]:
+def read_index(vault: Vault, ca_ids: Collection[str]) -> dict[str, str]:
     """Return the key ID of each CA that has a well-formed entry, by key identifier."""
     if not ca_ids:
         return {}

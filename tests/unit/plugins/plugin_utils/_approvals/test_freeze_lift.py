@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lift_statement import Lift
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive_info
@@ -74,7 +75,7 @@ class Case:
     def holds(self) -> bool:
         """As every reader of freezes sees it."""
         with self.vault() as vault:
-            held = self.key_id in freezes.find_fully_frozen(vault, [self.key_id])
+            held = self.key_id in freeze_standing.find_fully_frozen(vault, [self.key_id])
         assert held == self.row()["frozen"]
         return held
 
@@ -124,7 +125,7 @@ def test_a_quorum_lifts_a_freeze_and_the_key_can_be_recovered(case: Case) -> Non
         event = event_log.verify(vault).events[-1]
         # The same evidence again is no new freeze; new evidence is one.
         freezes.freeze(vault, case.key_id, "it signed")
-        assert not freezes.find_frozen(vault, [case.key_id])
+        assert not freeze_standing.find_frozen(vault, [case.key_id])
     assert (event.action, event.outcome, event.keys) == ("lift", "success", ((case.key_id, "agent agent-3"),))
     assert freeze_id in event.detail and "a test" in event.detail
     request_id = case.scene.ask(case.host, [case.key_id])
@@ -218,7 +219,7 @@ def test_two_halves_of_different_groups_are_no_quorum(scene: story.Scene, tmp_pa
     others[1].lift(scene.vault_path, case.key_id, case.row()["freeze_id"])
     assert case.row()["lifted_for"] == [2] and not case.holds()
     with case.vault() as vault:
-        assert case.key_id in freezes.find_frozen(vault, [case.key_id])
+        assert case.key_id in freeze_standing.find_frozen(vault, [case.key_id])
 
 
 def test_agents_of_another_group_and_of_a_forged_revision_lift_nothing_of_the_genuine_one(case: Case, tmp_path) -> None:
@@ -327,10 +328,10 @@ def test_who_may_not_see_lifts_sees_a_frozen_key(case: Case) -> None:
     with case.vault() as vault:
         names = [path for folder in paths.PREFIXES for path in vault.list(f"{folder}/")]
         full.create(vault.read(names))
-    assert not freezes.find_frozen(full, [case.key_id])
+    assert not freeze_standing.find_frozen(full, [case.key_id])
     for hidden in ("lifts/", "records/"):
         full.hidden = hidden
-        assert freezes.find_fully_frozen(full, [case.key_id])
+        assert freeze_standing.find_fully_frozen(full, [case.key_id])
 
 
 @pytest.mark.parametrize(

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lift_statement import Lift
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -86,7 +87,7 @@ def unfreezing(firm, rule):
     key_id = firm.key_ids["mail1"]
     with open_vault({"path": str(firm.path)}) as vault:
         freezes.freeze(vault, key_id, "a test")
-        freeze_id = freezes.find_frozen(vault, [key_id])[key_id].freeze_id
+        freeze_id = freeze_standing.find_frozen(vault, [key_id])[key_id].freeze_id
     firm.people["anna"].lift(firm.path, key_id, freeze_id)
     if rule == "purpose":
         with signing_instead(Lift, freeze_id=OTHER):

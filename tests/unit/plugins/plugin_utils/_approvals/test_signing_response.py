@@ -16,6 +16,7 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts as audited
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import Evidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import fleet_audit
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -43,7 +44,7 @@ class Case:
         return fleet_audit.freeze_and_raise_alarms(task, {self.key_id: evidence}, audited.read_vault(self.vault, []))[0]
 
     def lift(self) -> None:
-        freeze_id = freezes.find_frozen(self.vault, [self.key_id])[self.key_id].freeze_id
+        freeze_id = freeze_standing.find_frozen(self.vault, [self.key_id])[self.key_id].freeze_id
         for agent in self.scene.agents[:2]:
             agent.lift(self.scene.vault_path, self.key_id, freeze_id)
 
@@ -59,10 +60,12 @@ class Case:
         story.add_record(self.vault, replace(mine, groups=own.groups, sealed_key=own.sealed_key))
 
     def usable(self) -> list[int]:
-        frozen = freezes.find_frozen(self.vault, [self.key_id]).get(self.key_id)
+        frozen = freeze_standing.find_frozen(self.vault, [self.key_id]).get(self.key_id)
         return [
             revision.number
-            for revision in freezes.list_usable(records.read_revisions(self.vault, [self.key_id])[self.key_id], frozen)
+            for revision in freeze_standing.list_usable(
+                records.read_revisions(self.vault, [self.key_id])[self.key_id], frozen
+            )
         ]
 
     def count(self) -> int:
@@ -85,7 +88,7 @@ def test_new_evidence_freezes_anew_when_a_lift_covers_only_some_revisions(
     case.lift()
     if bogus == "after the lift":
         case.add_bogus_revision(tmp_path)
-    assert case.usable() == [1] and case.key_id in freezes.find_frozen(case.vault, [case.key_id])
+    assert case.usable() == [1] and case.key_id in freeze_standing.find_frozen(case.vault, [case.key_id])
     assert case.audit(_chained(b"first")) == [], "what was lifted does not freeze again"
     assert case.usable() == [1]
     assert case.audit(_chained(b"first"), _chained(b"second"), check_mode=True)[0]["frozen"] and case.count() == 1
@@ -97,7 +100,7 @@ def test_new_evidence_freezes_anew_when_a_lift_covers_only_some_revisions(
 def test_evidence_that_comes_before_the_last_lift_is_among_what_is_lifted(case: Case) -> None:
     """Who lifts has seen all that the freezes name, so what came meanwhile has to be among them."""
     case.audit(_chained(b"first"))
-    first_id = freezes.find_frozen(case.vault, [case.key_id])[case.key_id].freeze_id
+    first_id = freeze_standing.find_frozen(case.vault, [case.key_id])[case.key_id].freeze_id
     case.scene.agents[0].lift(case.scene.vault_path, case.key_id, first_id)
     case.audit(_chained(b"first"), _chained(b"second"))
     with pytest.raises(Exception, match="freeze"):

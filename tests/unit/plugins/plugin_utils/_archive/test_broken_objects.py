@@ -23,6 +23,7 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_archive_info
@@ -93,7 +94,7 @@ def _make_keys(world: World) -> None:
 def _ask_and_approve(world: World) -> None:
     scene, key_id = world.scene, world.key_ids[LIFTED]
     freezes.freeze(world.vault, key_id, "a test", ["a certificate"])
-    world.freeze_id = freezes.find_frozen(world.vault, [key_id])[key_id].freeze_id
+    world.freeze_id = freeze_standing.find_frozen(world.vault, [key_id])[key_id].freeze_id
     world.request_id = ""
     for agent in scene.agents:
         agent.lift(scene.vault_path, key_id, world.freeze_id)

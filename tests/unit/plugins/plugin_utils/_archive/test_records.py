@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
     SealedShare,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import RecordProblem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
@@ -261,7 +262,7 @@ def test_freezes(vault):
     freeze = freezes.freeze(vault, key, "signing certificate", ["serial 5"])
     assert freezes.freeze(vault, key, "signing certificate", ["serial 5"]) == freeze
     assert freezes.freeze(vault, key, "signing certificate", ["serial 6"]).number == 2
-    held = freezes.find_frozen(vault, [key, other])
+    held = freeze_standing.find_frozen(vault, [key, other])
     assert {name: (frozen.first, frozen.lifted_for) for name, frozen in held.items()} == {key: (freeze, frozenset())}
     stored = canonical.loads(vault.read([paths.freeze(key, 1)])[paths.freeze(key, 1)])
     assert stored == {
@@ -291,4 +292,4 @@ def test_a_freeze_that_cannot_be_read_holds(vault, changed):
         "created": TIME,
     }
     vault.create({paths.freeze(key, 1): canonical.dumps({**sound, **changed})})
-    assert "cannot be read" in freezes.find_frozen(vault, [key])[key].reason
+    assert "cannot be read" in freeze_standing.find_frozen(vault, [key])[key].reason

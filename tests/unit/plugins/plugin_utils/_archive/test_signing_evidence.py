@@ -16,9 +16,9 @@ from key_files.old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PossessionNotProven
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     alarms,
-    freezes,
     records,
     signing_register,
 )
@@ -203,7 +203,7 @@ def test_an_archived_key_raises_the_alarm_and_is_neither_registered_nor_frozen(f
     assert "alarm" in [event["outcome"] for event in firm.list_events("archive")]
     assert not is_registered(firm, key)
     with firm.open() as vault:
-        assert freezes.find_frozen(vault, [key.key_id]) == {}
+        assert freeze_standing.find_frozen(vault, [key.key_id]) == {}
     row = firm.read_status()["keys"][key.key_id]
     assert row["alarm"]
     assert row["recoverable"]

@@ -16,6 +16,7 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_metrics
@@ -325,7 +326,7 @@ def test_a_registered_key_that_is_archived_is_frozen(audit, vault):
     host.receipts.append(archive(vault, key))
     result = audit({"web1": host})
     assert list_findings(result) == [("KL011", "web1", "/k")] and result["changed"]
-    assert made.key_id_of(key) in freezes.find_frozen(vault, [made.key_id_of(key)])
+    assert made.key_id_of(key) in freeze_standing.find_frozen(vault, [made.key_id_of(key)])
 
 
 def test_registered_keys_alone_are_nothing(audit, vault):

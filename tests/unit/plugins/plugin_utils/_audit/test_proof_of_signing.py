@@ -21,6 +21,7 @@ from harness.counted_calls import count_calls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import proof_of_signing as proving
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._audit.conftest import archive, list_findings
@@ -72,10 +73,14 @@ def test_what_nobody_can_forge_freezes(audit, vault, evidence, tmp_path):
     key_id = made.key_id_of(key)
     predicted = audit({"web1": host}, check_mode=True, trust_anchors=[_BUNDLE])
     assert predicted["audit"]["responses"][0]["frozen"], "every authority of a bundle counts"
-    assert predicted["changed"] and not freezes.find_frozen(vault, [key_id]) and event_log.read_head(vault).number == 0
+    assert (
+        predicted["changed"]
+        and not freeze_standing.find_frozen(vault, [key_id])
+        and event_log.read_head(vault).number == 0
+    )
     result = audit({"web1": host}, trust_anchors=[_PEM])
     assert ("KL011", "web1", "/k") in list_findings(result) and result["changed"]
-    frozen = freezes.find_frozen(vault, [key_id])[key_id]
+    frozen = freeze_standing.find_frozen(vault, [key_id])[key_id]
     kept, *above = map(base64.b64decode, frozen.first.evidence[0].rsplit(": ", 1)[1].split())
     assert made.canonical_key_id(kept) == key_id
     assert (len(above), above[-1:]) == ((depth + 1, [made.der(_ANCHOR)]) if "chain" in evidence else (0, []))
@@ -118,7 +123,7 @@ def test_lifted_evidence_does_not_freeze_again_and_more_of_it_does(audit, vault,
     # The quorum's word: the key is told of, and not frozen; wherever the certificate lies then.
     again = audit({"web2": host}, check_mode=True, trust_anchors=[_PEM])
     assert not again["audit"]["responses"][0]["frozen"] and "KL011" in [row[0] for row in list_findings(again)]
-    assert not freezes.find_frozen(vault, [key_id])
+    assert not freeze_standing.find_frozen(vault, [key_id])
     host.certificate("/more.pem", key, _SIGNS, made=made.certificate(key, "victim", _SIGNS, ("root", _CA)))
     assert audit({"web2": host}, trust_anchors=[_PEM])["audit"]["responses"][0]["frozen"]
     assert len(freezes.read_contents(vault, [key_id])[key_id]) == 2
@@ -136,7 +141,7 @@ def test_a_certificate_that_no_object_has_room_for_freezes_all_the_same(audit, v
     host = _with(certificate, key=key)
     host.receipts.append(archive(vault, key))
     assert audit({"web1": host})["audit"]["responses"][0]["frozen"]
-    (kept,) = freezes.find_frozen(vault, [made.key_id_of(key)])[made.key_id_of(key)].first.evidence
+    (kept,) = freeze_standing.find_frozen(vault, [made.key_id_of(key)])[made.key_id_of(key)].first.evidence
     assert hashlib.sha256(made.der(certificate)).hexdigest() in kept and len(kept) < 1000
 
 
@@ -176,7 +181,7 @@ def test_what_anybody_can_make_alarms_and_freezes_nothing(audit, vault, evidence
     host.receipts.append(receipt)
     result = audit({"web1": host}, trust_anchors=[_PEM])
     assert "KL011" in [row[0] for row in list_findings(result)] and result["changed"]
-    assert not freezes.find_frozen(vault, [made.key_id_of(key)])
+    assert not freeze_standing.find_frozen(vault, [made.key_id_of(key)])
     events = event_log.verify(vault).events
     assert [(event.action, event.outcome) for event in events] == [("audit", "alarm")]
     assert "not proven" in events[0].keys[0][1]
@@ -202,7 +207,7 @@ def test_a_certificate_for_efs_alone_is_no_evidence(audit, vault, other):
     host.receipts.append(archive(vault, key))
     result = audit({"web1": host}, trust_anchors=[_PEM])
     assert ("KL011" in [row[0] for row in list_findings(result)]) is other
-    assert bool(freezes.find_frozen(vault, [made.key_id_of(key)])) is other
+    assert bool(freeze_standing.find_frozen(vault, [made.key_id_of(key)])) is other
 
 
 @pytest.mark.parametrize("request_usage", [None, _ENCRYPTS])
@@ -214,7 +219,7 @@ def test_requests_that_prove_possession_are_no_evidence(audit, vault, request_us
     host.receipts.append(archive(vault, key))
     result = audit({"web1": host}, trust_anchors=[_PEM])
     assert list_findings(result) == []
-    assert not freezes.find_frozen(vault, [made.key_id_of(key)]) and not result["changed"]
+    assert not freeze_standing.find_frozen(vault, [made.key_id_of(key)]) and not result["changed"]
 
 
 def test_nothing_is_written_when_the_response_is_off(audit, vault):
@@ -223,7 +228,7 @@ def test_nothing_is_written_when_the_response_is_off(audit, vault):
     host.receipts.append(archive(vault, key))
     result = audit({"web1": host}, respond=False)
     assert "KL011" in [row[0] for row in list_findings(result)] and not result["changed"]
-    assert not freezes.find_frozen(vault, [made.key_id_of(key)]) and event_log.read_head(vault).number == 0
+    assert not freeze_standing.find_frozen(vault, [made.key_id_of(key)]) and event_log.read_head(vault).number == 0
 
 
 class AuditorsVault(MemoryVault):
@@ -257,7 +262,7 @@ def test_the_auditors_credential_is_enough(audit, vault):
     restricted = AuditorsVault(vault)
     result = audit({"web1": host}, vault=restricted)
     assert [row[0] for row in list_findings(result)] == ["KL011", "KL017"] and result["changed"]
-    assert made.key_id_of(key) in freezes.find_frozen(restricted, [made.key_id_of(key)])
+    assert made.key_id_of(key) in freeze_standing.find_frozen(restricted, [made.key_id_of(key)])
 
 
 def test_authorities_that_certify_each_other_end_nothing(audit, vault):
@@ -273,7 +278,7 @@ def test_authorities_that_certify_each_other_end_nothing(audit, vault):
     calls = count_calls(lambda: results.append(audit({"web1": host}, trust_anchors=[_PEM])))
     assert calls < 500 * len(host.certificates), "the work is linear in the number of certificates"
     (result,) = results
-    assert "KL011" in [row[0] for row in list_findings(result)] and not freezes.find_frozen(
+    assert "KL011" in [row[0] for row in list_findings(result)] and not freeze_standing.find_frozen(
         vault, [made.key_id_of(key)]
     )
 
@@ -292,7 +297,7 @@ def test_no_number_of_certificates_hides_a_true_authority(audit, vault, monkeypa
     if decoys == "of one host":
         monkeypatch.setattr(proving, "_MAX_CA_CERTIFICATES", 10)
     audit({"a1": false, "web1": host}, trust_anchors=[_PEM])
-    assert made.key_id_of(key) in freezes.find_frozen(vault, [made.key_id_of(key)])
+    assert made.key_id_of(key) in freeze_standing.find_frozen(vault, [made.key_id_of(key)])
 
 
 @pytest.mark.parametrize("raised", [InternalError("", []), OverflowError(), x509.DuplicateExtension("", None)])
@@ -305,7 +310,7 @@ def test_whatever_the_library_raises_of_a_certificate_is_no_proof(audit, vault, 
     host.receipts.append(archive(vault, key))
     monkeypatch.setattr(certificate_signature, "_verify", fail)
     assert "KL011" in [row[0] for row in list_findings(audit({"web1": host}, trust_anchors=[_PEM]))]
-    assert not freezes.find_frozen(vault, [made.key_id_of(key)])
+    assert not freeze_standing.find_frozen(vault, [made.key_id_of(key)])
 
 
 def test_an_anchor_that_cannot_be_read_is_told(audit):
@@ -331,4 +336,4 @@ def test_mutated_certificates_end_nothing(audit, vault):
         host.certificates[-1]["content"] = base64.b64encode(bytes(data)).decode()
     result = audit({"web1": host}, trust_anchors=[_PEM])
     assert "KL011" in [row[0] for row in list_findings(result)]
-    assert not freezes.find_frozen(vault, [made.key_id_of(key)])
+    assert not freeze_standing.find_frozen(vault, [made.key_id_of(key)])

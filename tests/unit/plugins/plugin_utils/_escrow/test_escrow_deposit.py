@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import archive_findings, vault_facts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     destroyed_archives,
     freezes,
@@ -201,7 +202,7 @@ def test_lifts_and_holds_are_in_the_deposit(escrow):
     first, second = escrow.key_ids
     with open_vault({"backend": "sqlite", "path": str(escrow.scene.vault_path)}) as vault:
         freezes.freeze(vault, first, "a test")
-        freeze_id = freezes.find_frozen(vault, [first])[first].freeze_id
+        freeze_id = freeze_standing.find_frozen(vault, [first])[first].freeze_id
     escrow.write()
     for agent in escrow.agents:
         agent.lift(escrow.scene.vault_path, first, freeze_id)

@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     key_notes,
@@ -70,7 +71,7 @@ def revoke(vault, certificate, reason="cessationOfOperation"):
 
 def is_invalid(vault, *chain):
     leaf = revoked_cas.Leaf.of([certificate_reading.read_der(der, "") for der in chain])
-    return bool(revoked_cas.find_invalid(vault, [leaf]))
+    return bool(certificate_standing.find_from_revoked_cas(vault, [leaf]))
 
 
 def index(vault, key, certificate):
@@ -85,7 +86,7 @@ def test_a_ban_invalidates_only_the_certificates_of_that_key(vault):
     ban(vault, root)
 
     leaves = map(revoked_cas.Leaf, [root, old, new, b"malformed"])
-    assert revoked_cas.find_invalid(vault, leaves) == {revoked_cas.Leaf(old)}
+    assert certificate_standing.find_from_revoked_cas(vault, leaves) == {revoked_cas.Leaf(old)}
 
 
 @pytest.mark.parametrize("reason", ["cessationOfOperation", "keyCompromise"])

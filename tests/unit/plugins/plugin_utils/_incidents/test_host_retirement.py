@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultRolledBack,
     WrongVault,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -45,7 +46,7 @@ def _add_certified_key(site: Site, name: str, usage: str = "key_agreement") -> t
 
 def _read_state(site: Site) -> str:
     with site.open_vault() as vault:
-        return host_states.read(vault, "mail1").state
+        return standing.read_host(vault, "mail1").state
 
 
 @pytest.mark.parametrize("is_gone", [False, True])

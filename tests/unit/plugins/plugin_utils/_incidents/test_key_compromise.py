@@ -14,7 +14,7 @@ import pytest
 from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, VaultRolledBack
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 
 
 @pytest.fixture
@@ -27,7 +27,7 @@ def site(tmp_path: Path) -> Site:
 
 def _list_banned(site: Site) -> set[str]:
     with site.open_vault() as vault:
-        return set(bans.list_all(vault))
+        return set(standing.list_banned(vault))
 
 
 def _report(site: Site, key_id: str) -> dict:

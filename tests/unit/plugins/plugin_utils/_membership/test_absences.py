@@ -17,7 +17,7 @@ from rotation.removal_site import Site, advance_clock
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused, RecoveryGroupError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absences
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import build_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 

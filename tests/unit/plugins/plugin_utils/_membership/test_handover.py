@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_agent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import share_repair
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     freezes,
@@ -144,7 +145,7 @@ def test_a_frozen_key_stays_frozen_and_the_new_agents_lift_that(office):
     fourth, *_results = office.replace(first, "agent-4")
     with pytest.raises(FrozenRefused):
         office.recover([fourth, third])
-    freeze_id = freezes.find_frozen(vault, [office.key_id])[office.key_id].freeze_id
+    freeze_id = freeze_standing.find_frozen(vault, [office.key_id])[office.key_id].freeze_id
     fifth, *_results = office.replace(second, "agent-5")
     for agent in (fourth, fifth):
         lifted = agent.lift(office.scene.vault_path, office.key_id, freeze_id)

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     RecoveryGroupError,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.layer_coverage import Coverage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -113,7 +114,7 @@ def test_a_frozen_key_stays_frozen_and_the_new_agents_lift_that(office):
         office.reshare(office.scene.agents[:3], new, 2)
         with pytest.raises(FrozenRefused):
             office.recover(new[:2], "too-early")
-        freeze_id = freezes.find_frozen(vault, [office.key_id])[office.key_id].freeze_id
+        freeze_id = freeze_standing.find_frozen(vault, [office.key_id])[office.key_id].freeze_id
     for agent in new[1:]:
         lifted = agent.lift(office.path, office.key_id, freeze_id)
     assert lifted["results"][0]["lifted_for"] == [2], "the revision of the old group holds nothing back"

@@ -13,6 +13,7 @@ from agents.changing_office import Office, list_states, prove, recover
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import contract
 
@@ -73,7 +74,7 @@ def test_a_place_that_changed_hands_twice_and_a_frozen_key(office):
     assert list_states(office.destroy(decision_id)) == ["protected"] * 2
     assert office.audit() == ([], set())
     with office.open(True) as vault:
-        frozen = freezes.find_frozen(vault, office.key_ids)
+        frozen = freeze_standing.find_frozen(vault, office.key_ids)
     assert list(frozen) == office.key_ids[:1]
     for agent in (emil, third):
         agent.lift(office.scene.vault_path, office.key_ids[0], frozen[office.key_ids[0]].freeze_id)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from agents import company
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -19,7 +20,7 @@ def test_unfreezing_one_revision_leaves_the_other_frozen(tmp_path):
     firm.archive("mail1")
     with open_vault({"path": str(firm.path)}) as vault:
         freezes.freeze(vault, key_id, "a test")
-        freeze_id = freezes.find_frozen(vault, [key_id])[key_id].freeze_id
+        freeze_id = freeze_standing.find_frozen(vault, [key_id])[key_id].freeze_id
 
     for name in ("anna", "ben"):
         firm.people[name].lift(firm.path, key_id, freeze_id)
