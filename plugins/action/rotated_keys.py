@@ -13,7 +13,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.rotated_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards, run_notes, typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards, run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_var
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed, unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_peers, rotation_services
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rotated_keys

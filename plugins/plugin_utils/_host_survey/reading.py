@@ -38,7 +38,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     KeyLocation,
     build_predecessor_name,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
@@ -54,6 +53,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedValidity,
     UnreadableKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import revoked_cas
 

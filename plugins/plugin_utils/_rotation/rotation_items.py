@@ -18,12 +18,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_arc
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys, derived_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.declared_keys import Warn
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form, typed, unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep

@@ -23,8 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import In
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inventory_check import Options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed, variable_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 
 #: The maximum number of hosts or keys in one message.
 _MAX_LISTED_NAMES = 3

@@ -35,11 +35,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._module import co
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_post_quantum_key import run as make_key
 from ansible_collections.keyops.lifecycle.plugins.modules import agent_post_quantum_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.signing_register import SigningKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

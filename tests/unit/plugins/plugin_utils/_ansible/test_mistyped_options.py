@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 
 PACKAGE = "ansible_collections.keyops.lifecycle.plugins.action."
 ACTIONS = sorted(path.stem for path in (Path(__file__).parents[5] / "plugins" / "action").glob("*.py"))

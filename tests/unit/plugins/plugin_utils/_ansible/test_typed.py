@@ -20,8 +20,8 @@ from plays import local_play, story
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import subjects
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import gathered_facts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 
 PACKAGE = "ansible_collections.keyops.lifecycle.plugins."
 ID = "4f0c2d11" * 8
