@@ -84,10 +84,18 @@ def find_revoked(vault: Vault | None, certificates: Collection[CertificateT]) ->
     """Return the cause for each of the certificates that counts as revoked; none without a vault."""
     if vault is None or not certificates:
         return {}
-    noted = reported_revocations.find(vault, [certificate.digest for certificate in certificates])
-    own = [certificate for certificate in certificates if certificate.digest in noted]
-    of_cas = find_from_revoked_cas(vault, set(certificates).difference(own))
+    own = find_directly_revoked(vault, certificates)
+    of_cas = find_from_revoked_cas(vault, set(certificates) - own)
     return dict.fromkeys(own, RevocationCause.OWN) | dict.fromkeys(of_cas, RevocationCause.OF_CA)
+
+
+def find_directly_revoked(vault: Vault, certificates: Collection[CertificateT]) -> set[CertificateT]:
+    """Return those of the certificates that are revoked themselves.
+
+    This is for warnings of what clients may still accept: they trust a banned root until it is removed.
+    """
+    noted = reported_revocations.find(vault, [certificate.digest for certificate in certificates])
+    return {certificate for certificate in certificates if certificate.digest in noted}
 
 
 def find_from_revoked_cas(vault: Vault, certificates: Iterable[CertificateT]) -> set[CertificateT]:

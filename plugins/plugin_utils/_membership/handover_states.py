@@ -15,38 +15,22 @@ withdrawn.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import DECLINED
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import handover_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.handover_notes import (
+    PENDING,
+    HandoverState,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-PENDING = "pending"
-_CLOSED = "closed"
-_FORMAT = "keyops-handover-state/1"
-_MEMBERS = ("agent_id", "state", "detail")
 #: The steps that are requested only after the old agents have signed.
 _TAKEOVER_STEPS = ("take_over", "take_new_shares")
-
-
-@dataclass(frozen=True)
-class HandoverState:
-    """The state of the handover to one new agent.
-
-    Attributes:
-        state: ``pending``, ``declined`` or ``closed``.
-        detail: Who has declined, and why.
-    """
-
-    state: str = _CLOSED
-    detail: str = ""
 
 
 def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
@@ -57,7 +41,7 @@ def read(vault: Vault, agent_ids: Collection[str]) -> dict[str, HandoverState]:
     """
     if not agent_ids:
         return {}
-    stored = read_stored(vault, agent_ids)
+    stored = handover_notes.read(vault, agent_ids)
     try:
         letters = mailbox.read_outstanding(vault)
     except VaultForbidden:
@@ -80,7 +64,7 @@ def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], 
         holders: The agents who have shares. Unless they are also incoming, their transfer is closed.
     """
     letters = mailbox.read_outstanding(vault)
-    for agent_id, previous in read_stored(vault, agent_ids).items():
+    for agent_id, previous in handover_notes.read(vault, agent_ids).items():
         if agent_id in incoming:
             current = _evaluate(previous, _select_letters(letters, agent_id))
         elif agent_id in holders:
@@ -89,29 +73,7 @@ def record(vault: Vault, agent_ids: Collection[str], incoming: Collection[str], 
             current = _evaluate(previous, [])
 
         if current != previous:
-            content = notes.dump(_FORMAT, agent_id=agent_id, state=current.state, detail=current.detail)
-            _append(vault, agent_id, content)
-
-
-def _append(vault: Vault, agent_id: str, content: bytes) -> None:
-    """Append an entry to the vault's status history of the transfer of secret shares to this recovery agent."""
-    numbered.add(vault, paths.handover_state, {agent_id: lambda _number: content})
-
-
-def read_stored(vault: Vault, agent_ids: Iterable[str]) -> dict[str, HandoverState]:
-    """Return the last stored state of the transfer of secret shares to each recovery agent, by agent ID.
-
-    It is ``pending``, ``declined`` (an agent refused it) or, by default, ``closed`` (none is under way). The playbook
-    ``agents`` stores these states.
-    """
-    states = {}
-    for agent_id, contents in numbered.read(vault, paths.handover_state, agent_ids).items():
-        note = notes.load(contents[-1], _FORMAT, _MEMBERS) if contents else None
-        if note:
-            states[agent_id] = HandoverState(note["state"], note["detail"])
-        else:
-            states[agent_id] = HandoverState()
-    return states
+            handover_notes.add(vault, agent_id, current)
 
 
 def _evaluate(previous: HandoverState, letters: Sequence[SentLetter]) -> HandoverState:

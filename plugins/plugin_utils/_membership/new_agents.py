@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import DECLINED
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import find_new_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import handover_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handover_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, build_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -59,7 +60,7 @@ def read_unconfirmed(
         if handover.state == DECLINED:
             found.declined[agent_id] = _describe_declined(names[agent_id], handover.detail)
             found.warnings.append(f"Archived keys keep their recovery groups, because {found.declined[agent_id]}")
-        elif handover.state == handover_states.PENDING:
+        elif handover.state == handover_notes.PENDING:
             found.warnings.append(_describe_pending(names[agent_id]))
     if found.declined:
         found.unrecoverable_key_ids = _find_unrecoverable(known, build_roster(options))
@@ -68,7 +69,7 @@ def read_unconfirmed(
     holder_ids: set[str] = set()
     if known.list_latest():
         holder_ids = names.keys() - new_ids
-    for agent_id, handover in sorted(handover_states.read_stored(vault, holder_ids).items()):
+    for agent_id, handover in sorted(handover_notes.read(vault, holder_ids).items()):
         if handover.state == DECLINED:
             cause = _describe_declined(names[agent_id], handover.detail)
             found.warnings.append(f"{names[agent_id]!r} already has shares of this host's keys, although {cause}")

@@ -128,7 +128,7 @@ def _find_difference(vault: Vault, first: list[_Key], second: list[_Key]) -> tup
     if not unshared_ids:
         return None
     keys = first + second
-    revoked = certificate_standing.find_revoked(vault, [key.certificate for key in keys])
+    revoked = certificate_standing.find_directly_revoked(vault, [key.certificate for key in keys])
     banned = standing.find_banned(vault, [key.key_id for key in keys])
     usable = [key for key in keys if key.certificate not in revoked and key.key_id not in banned]
 

@@ -334,7 +334,7 @@ def _list_certificates_left_valid(vault: Vault, survey: Survey, reasons: Mapping
     ``reasons`` maps the IDs of these keys to the reason why they stay in use.
     """
     certificates = revocations.read_certificates(vault, survey, reasons.keys(), ())
-    revoked = certificate_standing.find_revoked(vault, [Leaf(certificate.der) for certificate in certificates])
+    revoked = certificate_standing.find_directly_revoked(vault, [Leaf(certificate.der) for certificate in certificates])
     lines = []
     for certificate in certificates:
         if Leaf(certificate.der) not in revoked:

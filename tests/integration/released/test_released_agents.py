@@ -13,10 +13,10 @@ from faults import outside
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     absences,
+    handover_notes,
     retired_revisions,
     retirement_waits,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handover_states
 
 from .recordings import Load, Recording
 
@@ -87,7 +87,7 @@ def test_a_handover_stays_declined(load: Load) -> None:
     old = load("declined-handover")
     agent_id = outside.key_id(old.directory / "agents/dora/encryption.key")
     with old.open_vault() as vault:
-        handover = handover_states.read_stored(vault, [agent_id])[agent_id]
+        handover = handover_notes.read(vault, [agent_id])[agent_id]
     assert handover.state == "declined"
     assert handover.detail == "anna: wrong code"
 

@@ -18,7 +18,12 @@ from simulation.runner import Manner
 from simulation.steps.sharing import ADDRESS, declare_address
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, key_notes, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    host_states,
+    key_notes,
+    notes,
+    reported_revocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import shared_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
@@ -107,7 +112,7 @@ def test_the_remedy_leads_to_one_key_also_after_a_rotation(simulation):
 
 @pytest.mark.full(except_first=2)
 @pytest.mark.system(except_first=1)
-@pytest.mark.parametrize("end", ["retired", "expired", "revoked", "removed", "readdressed"])
+@pytest.mark.parametrize("end", ["retired", "expired", "revoked", "reported", "removed", "readdressed"])
 def test_the_warning_of_separate_runs_ends(simulation, end):
     simulation.world.is_ca_on_controller = end != "retired"
     first = add_server(simulation)
@@ -123,6 +128,9 @@ def test_the_warning_of_separate_runs_ends(simulation, end):
         simulation.world.clock.advance(days=91)
     elif end == "revoked":
         note_revocation(simulation, first)
+    elif end == "reported":
+        with open_vault(simulation) as vault:
+            reported_revocations.record(vault, [read_certificate(first).fingerprint(hashes.SHA256()).hex()])
     elif end == "removed":
         first.items["mail"].update(state="absent", destroy_unarchived=True)
         run(simulation, "provision", first)

@@ -197,3 +197,33 @@ def test_the_status_says_how_the_dates_of_new_cas_are_recorded(tmp_path):
 
     screen = site.play("status").screen
     assert hint not in screen and screen.count("CRL expires") == 2
+
+
+@pytest.mark.full
+def test_rotate_fails_for_a_departed_owners_server_whose_ca_is_revoked(tmp_path):
+    site = TwoTiers(tmp_path)
+    site.leaf["key_owner"] = "alice@example.com"
+    site.succeed("provision")
+    site.succeed("compromise", keyops_departed_owner="alice@example.com", keyops_reason="resigned")
+    site.succeed("rotate", limit="web1")
+
+    site.report_theft(site.issuing)
+
+    assert "another key_owner" in site.play("rotate", limit="web1").message
+    site.leaf["key_owner"] = "bob@example.com"
+    site.succeed("rotate", limit="web1")
+    assert "stdin: OK" in site.verify_with_crls()
+
+
+@pytest.mark.full
+def test_the_audit_names_a_certificates_own_revocation_before_that_of_its_ca(tmp_path):
+    site = TwoTiers(tmp_path)
+    certificates = [Path(site.leaf["certificate"]).read_text()]
+    options = build_issuer(site.issuing)["authority"]
+    site.scene.machine("controller").run("revoked_certificates", certificates=certificates, **options)
+    site.report_theft(site.issuing)
+
+    site.play("audit")
+
+    report = (site.fleet.directory / "keyops-audit" / "report.html").read_text()
+    assert "www.pem is revoked" in report

@@ -43,7 +43,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
     AuthorityIssuer,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    bans,
+    key_notes,
+    reported_revocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 KEYS = {
@@ -593,7 +597,7 @@ def test_a_rollback_is_followed_by_no_order(case: Certified, orders: list, layou
 
 
 @pytest.mark.system(except_first=1)
-@pytest.mark.parametrize("cause", ["csr", "issuer", "due", "revoked", "discarded"])
+@pytest.mark.parametrize("cause", ["reported", "csr", "issuer", "due", "revoked", "discarded"])
 def test_a_rejected_certificate_is_replaced(
     case: Certified, orders: list, monkeypatch: pytest.MonkeyPatch, cause: str
 ) -> None:
@@ -612,6 +616,9 @@ def test_a_rejected_certificate_is_replaced(
     elif cause == "revoked":
         with contextlib.closing(open_case_vault(case)) as vault:
             key_notes.add_revocations(vault, {canonical.hash_bytes(rejected[0]): "operator"})
+    elif cause == "reported":
+        with contextlib.closing(open_case_vault(case)) as vault:
+            reported_revocations.record(vault, [canonical.hash_bytes(rejected[0])])
     else:
         os.remove(certificate_restore.describe_rejected(item, state_dir).rpartition(" ")[2])
     case.run(item)

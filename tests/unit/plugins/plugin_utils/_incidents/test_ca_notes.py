@@ -5,6 +5,7 @@
 """Which certificates a CA's ban or revocation makes invalid, and that forged ones cannot reach another CA."""
 
 import datetime
+import ssl
 
 import pytest
 from cryptography import x509
@@ -14,8 +15,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     key_notes,
@@ -145,3 +148,30 @@ def test_forged_certificates_of_a_stolen_key_do_not_affect_another_ca(vault):
     ban(vault, stolen.certify(stolen, 9, identifier=genuine.identifier))
 
     assert not is_invalid(vault, genuine.issue(5))
+
+
+def read_recorded_facts(certificate):
+    return observed_certificates.read_certificate(ssl.DER_cert_to_PEM_cert(certificate))
+
+
+@pytest.mark.parametrize("describe", [revoked_cas.Leaf, read_recorded_facts])
+def test_certificates_and_their_recorded_facts_get_the_same_cause(vault, describe):
+    stolen, other = Key("stolen"), Key("other")
+    root = stolen.certify(stolen, 9)
+    valid, logged, reported = other.issue(1), other.issue(1), other.issue(1)
+    inherited, both = stolen.issue(1), stolen.issue(1)
+    key_notes.add_revocations(vault, {canonical.hash_bytes(logged): "operator"})
+    revoke(vault, reported)
+    revoke(vault, both)
+    ban(vault, root)
+    certificates = [describe(der) for der in (root, valid, logged, reported, inherited, both)]
+
+    assert certificate_standing.find_revoked(vault, certificates) == {
+        describe(logged): RevocationCause.OWN,
+        describe(reported): RevocationCause.OWN,
+        describe(both): RevocationCause.OWN,
+        describe(inherited): RevocationCause.OF_CA,
+    }
+    digests = [certificate.digest for certificate in certificates]
+    assert certificate_standing.find_revoked_in_incidents(vault, digests) == {canonical.hash_bytes(logged)}
+    assert certificate_standing.find_revoked(None, certificates) == {}

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import shutil
+import ssl
 from pathlib import Path
 
 import pytest
@@ -23,8 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultRolledBack,
     WrongVault,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, reported_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
@@ -318,3 +320,14 @@ def test_a_key_that_cannot_be_read_can_be_moved_away(site):
     site.retire()
     assert _read_state(site) == host_states.RETIRED
     assert moved.exists()
+
+
+def test_a_certificate_that_its_issuer_has_revoked_is_not_listed_as_unrevoked(site):
+    _add_certified_key(site, "moved")
+    certificate = ssl.PEM_cert_to_DER_cert(Path(site.keys[0]["certificate"]).read_text())
+    site.remove_alone()
+    site.keys.clear()
+    with open_vault({"backend": "sqlite", "path": str(site.firm.scene.vault_path)}, False, True) as vault:
+        assert reported_revocations.record(vault, [canonical.hash_bytes(certificate)]) == []
+
+    assert "removed from the host earlier" not in " ".join(site.retire()["lines"])
