@@ -38,14 +38,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter, Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
-    decisions,
-    disk_requests,
-    stored_requests,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     alarms,
     current_revisions,
+    decisions,
     freezes,
     records,
     retirement_waits,

@@ -14,10 +14,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import RelayedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
+    decisions,
     destroyed_archives,
     freezes,
     records,

@@ -27,12 +27,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, stored_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     agent_proofs,
     alarms,
     current_revisions,
+    decisions,
     freezes,
     records,
     slot_notes,

@@ -61,7 +61,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
     ManagedHost,
     Placement,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.decisions import find_approved_for_destruction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     age_identities,
     archive_results,
@@ -95,6 +94,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     records,
     stored_shares,
     token_users,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.decisions import (
+    find_approved_for_destruction,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (

@@ -26,10 +26,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Result, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, has_voted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     agent_proofs,
     current_revisions,
+    decisions,
     destroyed_archives,
     stored_shares,
 )

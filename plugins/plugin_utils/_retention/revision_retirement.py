@@ -39,8 +39,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
     has_voted,
     would_reach_quorum,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    decisions,
     records,
     retired_revisions,
     retirement_waits,

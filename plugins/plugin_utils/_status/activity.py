@@ -43,12 +43,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests, vault_contents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    alarms,
+    current_revisions,
     decisions,
-    stored_requests,
-    vault_contents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
@@ -61,7 +62,7 @@ ACTIONS = ("recover", "recover_data", "protect", "retire", "lift_hold", "deposit
 _SUBJECT_PATTERN = re.compile(r"(?:request|decision) ([0-9a-f]{64})")
 _DEPOSIT_PATTERN = re.compile(r"group (.+): \d+ keys, digest ([0-9a-f]{64})")
 _DRILL_OWNER_PREFIX = "drill-"
-_SKIPPED_PREFIXES = (paths.LETTERS, paths.MAILBOXES, paths.DISK_REQUESTS)
+_SKIPPED_PREFIXES = kinds.list_prefixes_below(paths.REQUESTS)
 _SIGNED_PREFIX = b'{"payload":'
 _POLICY_MARKER = policy_notes.MARKER.encode()
 

@@ -29,9 +29,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import describe_requester
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, vault_contents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
+    decisions,
     destroyed_archives,
     records,
 )

@@ -48,8 +48,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
     Step,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions, mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes, retirement_waits
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    alarms,
+    decisions,
+    freezes,
+    retirement_waits,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
     replies,
     retirement,

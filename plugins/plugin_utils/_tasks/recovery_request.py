@@ -34,7 +34,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
-    decisions,
     disk_requests,
     layered_approvals,
     released_disk_keys,
@@ -51,6 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import fr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_owner_option
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     alarms,
+    decisions,
     destroyed_archives,
     records,
     write_offs,

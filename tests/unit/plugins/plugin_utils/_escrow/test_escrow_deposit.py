@@ -22,10 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     SignatureInvalid,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import decisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import archive_findings, vault_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    decisions,
     destroyed_archives,
     freezes,
     records,
