@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_m
     MATCH_VAULT,
     MatchReply,
     MatchRequest,
+    ReportedReceipt,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
@@ -32,6 +33,9 @@ STEP = MATCH_VAULT.name
 UNMATCHED: Final = "unmatched_heads"
 #: The limit for one reply. It keeps the oldest heads (for a restored backup) and the newest (for a new vault).
 MAX_HEADS = 1000
+#: The return value with the newest receipts, which a restored backup lacks first; and their maximum number.
+RECENT: Final = "recent_receipts"
+MAX_RECENT = 8
 
 
 def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]) -> AnyFlowResult:
@@ -44,9 +48,26 @@ def run_guarded(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[A
     request = task.read_relay(MATCH_VAULT)
     reply = compare_receipts(task.params.get("state_dir"), request)
     wrapped = request["wrapped"]
+    recent = list_recent_receipts(task.params.get("state_dir"))
+    result: AnyFlowResult
     if reply[UNMATCHED] or wrapped is None:
-        return FlowResult(False, [], relay=reply)
-    return flow(replace(task, step=wrapped["step"], relay=wrapped["relay"]))
+        result = FlowResult(False, [], relay=reply)
+    else:
+        result = flow(replace(task, step=wrapped["step"], relay=wrapped["relay"]))
+    return replace(result, extra={**result.extra, RECENT: recent})
+
+
+def list_recent_receipts(state_dir_option: str | None) -> list[ReportedReceipt]:
+    """Return one receipt with a location for each of the newest events that receipts name."""
+    receipts, _problems = _receipts.read_all(_receipts.choose_state_dir(state_dir_option))
+    by_head = {}
+    for receipt in receipts:
+        if receipt.place and receipt.log_number:
+            head = (receipt.log_number, receipt.log_digest)
+            by_head[head] = ReportedReceipt(
+                place=receipt.place, key_id=receipt.key_id, sealed_key=receipt.sealed_key, head=head
+            )
+    return [by_head[head] for head in sorted(by_head)[-MAX_RECENT:]]
 
 
 def compare_receipts(state_dir_option: str | None, request: MatchRequest) -> MatchReply:

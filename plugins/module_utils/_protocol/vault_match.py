@@ -25,6 +25,15 @@ class MatchRequest(TypedDict):
     wrapped: WrappedStep | None  # None requests only the event log heads of the receipts
 
 
+class ReportedReceipt(TypedDict):
+    """A recent receipt. Every reply to this step lists some in the return value ``recent_receipts``."""
+
+    place: str
+    key_id: str
+    sealed_key: str
+    head: tuple[int, str]
+
+
 class MatchReply(TypedDict):
     """The reply if the wrapped step did not run. Otherwise the host returns that step's reply."""
 

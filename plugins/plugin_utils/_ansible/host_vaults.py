@@ -90,12 +90,22 @@ class HostVaults:
         if self._read(self._host) != self.location:
             return None
 
+        return None if self.is_default() else self._host
+
+    def is_default(self) -> bool:
+        """Return whether the task's vault is that of the group ``all``, or else the inventory's only one."""
         default = self._read("localhost")
         if default is None:
-            is_default = self._is_only_vault()
-        else:
-            is_default = default == self.location
-        return None if is_default else self._host
+            return self._is_only_vault()
+        return default == self.location
+
+    def find_member(self) -> str | None:
+        """Return, for a task on the controller, a host of the inventory that uses the task's vault, if there is one."""
+        if not named_hosts.is_controller(self._host):
+            return None
+        selected = self.find_selector()
+        hosts = [selected] if selected and selected in self._variables["groups"]["all"] else self._sample
+        return next((host for host in hosts if self._read(host) == self.location), None)
 
     def _is_only_vault(self) -> bool:
         """Return whether no host of the inventory is known to use another vault. One search serves the whole play."""

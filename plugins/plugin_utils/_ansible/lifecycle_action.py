@@ -58,6 +58,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     advisory_policy,
     batch_sizes,
     controller_paths,
+    expected_heads,
     fact_names,
     host_remedies,
     hsm_keys,
@@ -436,6 +437,8 @@ class LifecycleAction(ModuleRunner):
         if vault is not None:
             open_vaults.callback(vault.close)
             self._vaults = [*self._vaults, vault]
+        if vault is not None and options and not vault.address.startswith("request_file "):
+            vault.evidence.read_expected = partial(expected_heads.read, self._templar, self._variables, options, vault)
         return vault
 
     def _open_vault(self, _name: str, options: dict[str, Any] | None) -> Any:

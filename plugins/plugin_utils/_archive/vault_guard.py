@@ -10,12 +10,15 @@ is never created for such a task. The receipts of other locations cause only a w
 different keys in different vaults.
 
 The check travels with the task's first call (module_utils/_vault_match.py), so it normally costs no call of its own.
+The reply also has the newest receipts, as evidence for the task's later checks for a rollback (_log/known_heads.py).
 """
 
 from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options, _vault_match
@@ -66,6 +69,7 @@ class VaultGuard:
         self._locations = _list_locations(params)
         self._unchecked_vault: Vault | None = None
         self._archives: dict[str, list[str]] = {}
+        self._expected: Mapping[str, str] = {}
 
     def require_no_receipts(self, path: str) -> None:
         """Raise WrongVault if the task's key locations have receipts; call before creating a vault at ``path``."""
@@ -83,6 +87,7 @@ class VaultGuard:
             The IDs of the archived keys that the vault expects on the host, by path or PKCS#11 URI.
         """
         expected = location_notes.find_expected(vault, self._host)
+        self._expected = expected
         self._unchecked_vault = vault
         locations = set(map(identify_location, self._locations or ()))
         of_task = [key_id for key, key_id in expected.items() if identify_location(key) in locations]
@@ -109,17 +114,49 @@ class VaultGuard:
         wrapped = WrappedStep(step=step, relay=relay)
         request = MatchRequest(archives=archives, locations=self._locations, wrapped=wrapped)
         reply = self._send(MATCH_VAULT.name, request, predicting, **option_overrides)
+        returned = dict(reply.raw)
+        read_receipted = partial(self._read_receipted, vault, returned.pop(_vault_match.RECENT, []))
         heads = _read_heads(reply)
-        if not heads:  # the host has run the wrapped step
-            self._unchecked_vault = None
-            return reply
+        if heads:
+            self._compare_heads(vault, heads, _are_of_task(reply))
 
-        if _are_of_task(reply):
+        self._unchecked_vault = None
+        vault.evidence.read_receipted = read_receipted
+        if not heads:  # the host has run the wrapped step
+            return replace(reply, raw=returned)
+        return self._send(step, relay, predicting, **option_overrides)
+
+    def _compare_heads(self, vault: Vault, heads: Sequence[Head], are_of_task: bool) -> None:
+        """Raise WrongVault if the vault has none of these events, or only warn if they concern other keys."""
+        if are_of_task:
             _require_match(vault, heads, self._host, self._inventory)
         elif not _has_any(vault, heads) and not acceptances.is_recorded(vault):
             self._warn_of_other_vault(_get_location(vault))
-        self._unchecked_vault = None
-        return self._send(step, relay, predicting, **option_overrides)
+
+    def _read_receipted(self, vault: Vault, receipts: object) -> list[Head]:
+        """Return the heads of the reported receipts whose archives the vault should have, and lacks.
+
+        A location that neither the task nor the vault names may belong to another vault. A receipt whose archive exists
+        may have the head of a copy, from which the key was recovered.
+        """
+        locations = set(map(identify_location, [*(self._locations or ()), *self._expected]))
+        archives = {}
+        with explain_malformed_reply("its receipts"):
+            if not isinstance(receipts, list) or len(receipts) > _vault_match.MAX_RECENT:
+                raise FormatError("the receipts are not a short list")
+            for receipt in receipts:
+                if not isinstance(receipt, dict):
+                    raise FormatError("a receipt is not an object")
+                if identify_location(str(receipt.get("place"))) in locations:
+                    key_id = check_digest(str(receipt.get("key_id")))
+                    archives[_read_head(receipt.get("head"))] = (key_id, receipt.get("sealed_key"))
+
+        heads = []
+        for head in event_log.find_missing_heads(vault, archives):
+            key_id, sealed_key = archives[head]
+            if sealed_key not in _sample_archives(vault, [key_id])[key_id]:
+                heads.append(head)
+        return heads
 
     def _choose_archives(self, vault: Vault, options: Mapping[str, object]) -> dict[str, list[str]]:
         """Return the sealed keys, by key ID, that the host compares with its receipts in a call with these options."""

@@ -2,14 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Detect the rollback of a vault with the event log heads that this controller has stored (docs/formats.md).
+"""Detect the rollback of a vault with the event log heads that are known outside it (docs/formats.md).
+
+Every check uses three sources: the heads that this controller remembers, those that the operator expects, and those in
+the receipts of the task's host (``Vault.evidence``). A host can lie, so its heads are never remembered or logged: they
+stop only its own task, and have no part in the decision to trust a copy.
 
 A restored backup lacks some of these heads, even after its log has grown past their numbers. A log is identified by its
 first event, so a new vault at an old path starts afresh. A head normally applies only to the vault address at which it
 was observed, because agents' copies and restore exercises have their own events. The head of a hold or a destruction
 applies to every copy of the vault.
 
-Each head is an empty file, so parallel workers need no lock, and a killed run leaves no partly written file.
+Each remembered head is an empty file, so parallel workers need no lock, and a killed run leaves no partial file.
 """
 
 from __future__ import annotations
@@ -19,11 +23,11 @@ import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError, VaultRolledBack
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError, VaultRolledBack
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The scope of the heads that apply to every copy of a vault.
@@ -57,6 +61,8 @@ def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
     try:
         get_state_directory().mkdir(mode=0o700, parents=True, exist_ok=True)
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if not _list_head_files(directory, [_ALL_COPIES_SCOPE, _hash_vault_address(vault)]):
+            vault.evidence.is_first_contact = True
         head_file = directory / f"{scope}-{head.number}-{head.digest}"
         head_file.touch(mode=0o600)
         if binds_copies:
@@ -71,24 +77,37 @@ def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
         raise _build_state_error(error) from error
 
 
-def find_missing_heads(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
-    """Return the known events (number and digest) that the vault's log lacks, in ascending order.
-
-    Known are those that this controller has noted to detect a rollback, and those in ``expected``.
+def find_missing_heads(vault: Vault) -> list[Head]:
+    """Return the heads that this controller remembers and the vault's log lacks, in ascending order.
 
     Raises:
         StateError: The state directory cannot be read.
     """
-    heads = list(_read_stored_heads(vault).values())
-    heads.extend(expected)
-    return event_log.find_missing_heads(vault, heads)
+    return event_log.find_missing_heads(vault, _read_stored_heads(vault).values())
+
+
+def find_unaccepted_heads(vault: Vault, expected: Iterable[Head] = ()) -> list[Head]:
+    """Return the remembered and expected heads that are lost and await an acceptance, in ascending order."""
+    lost_expected = event_log.find_missing_heads(vault, [*expected, *vault.evidence.read_expected()])
+    lost = {*find_missing_heads(vault), *acceptances.find_unaccepted(vault, lost_expected)}
+    return sorted(lost, key=lambda head: (head.number, head.digest))
+
+
+def was_known(vault: Vault) -> bool:
+    """Return whether this controller remembered a head of the vault before this task."""
+    return not vault.evidence.is_first_contact and bool(_read_stored_heads(vault))
+
+
+def has_evidence(vault: Vault) -> bool:
+    """Return whether a task that contacts no host has any head that could reveal a rollback."""
+    return was_known(vault) or bool(vault.evidence.read_expected())
 
 
 def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
     """Return a message for the user if the vault's log lacks an event that it is known to have had, or else None."""
-    lost = find_missing_heads(vault, expected)
+    lost = find_unaccepted_heads(vault, expected)
     if not lost:
-        return None
+        return _explain_lost_receipts(vault)
     merge = offer("Run the playbook merge with a newer copy", "run", playbook="merge", keyops_vault_copy="FILE")
     accept = offer("with -e keyops_accept_rollback=REASON", "run", playbook="merge", keyops_accept_rollback="REASON")
     return (
@@ -98,14 +117,31 @@ def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
     )
 
 
+def _explain_lost_receipts(vault: Vault) -> str | None:
+    """Return a message if the receipts of the task's host reveal a rollback, or else None.
+
+    Any acceptance covers them, because a merge contacts no host and cannot name their heads.
+    """
+    lost = event_log.find_missing_heads(vault, vault.evidence.read_receipted())
+    if not lost or acceptances.is_recorded(vault):
+        return None
+    accept = offer("with -e keyops_accept_new_vault=REASON", "run", playbook="merge", keyops_accept_new_vault="REASON")
+    return (
+        f"a receipt of this host shows that the vault was rolled back: it lacks event {lost[-1].number} "
+        f"({lost[-1].digest[:16]}) and its archive, so later bans and holds may be missing too. If a backup was "
+        "restored, run the playbook merge with any newer copy and -e keyops_accept_rollback=REASON. If that finds no "
+        f"rollback, or the key was archived in another vault, run it {accept} (docs/reference/vault.md)"
+    )
+
+
 def list_warnings(vault: Vault) -> list[str]:
     """Return a warning if the vault was restored to an older state, or if the controller cannot check that.
 
-    The check needs the controller's state directory to be readable. Neither case stops the recovery of a key.
+    The check needs a readable state directory and valid expected heads. Neither case stops the recovery of a key.
     """
     try:
         message = explain_rollback(vault)
-    except StateError as error:
+    except (StateError, OptionError) as error:
         return [str(error)]
     return [message] if message else []
 

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -83,6 +83,21 @@ class TaskLog:
             known_heads.remember(self.vault, head, binds_copies)
         except StateError as error:
             self.warn(str(error))
+
+    def accept_rollback(self, reason: str) -> bool:
+        """Log that the operator accepts a rollback, except in check mode; return whether there is one to accept.
+
+        A controller without state takes the operator's word for it, because hosts' receipts may reveal the rollback.
+        """
+        lost = known_heads.find_unaccepted_heads(self.vault)
+        if not lost and (known_heads.was_known(self.vault) or acceptances.is_recorded(self.vault)):
+            return False
+        if not self.check_mode:
+            losses = [acceptances.describe_loss(head) for head in lost]
+            finding = losses[-1] if losses else "this controller remembers no head"
+            self.write(acceptances.ROLLBACK, "success", [("", loss) for loss in losses], f"{finding}: {reason}")
+            known_heads.forget(self.vault, lost)
+        return True
 
     @contextmanager
     def refusals_recorded(self, action: str, key_ids: Iterable[str]) -> Iterator[None]:

@@ -211,6 +211,15 @@ def format_summary(status: Status) -> list[str]:
     return list(_lay_out(list_sections(status)))
 
 
+def format_missing_evidence() -> list[str]:
+    """Return the lines which state that the status could not have noticed a restored backup."""
+    text = (
+        "not checked: this controller remembers no head of the vault's log, so a restored backup looks current. "
+        "Keep its state directory between runs, or set keyops_expected_heads"
+    )
+    return list(_lay_out([("Rollback", [text])]))
+
+
 def format_keys(rows: Sequence[Row]) -> list[str]:
     """Return the details of the archived keys that a search found, as lines for a terminal."""
     lines: list[str] = []

@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     activity,
     certificate_states,
@@ -66,6 +66,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         status = status_data.read_status(task.vault, survey, events, hosts, task.inventory, certificates.summary, disks)
     except VaultForbidden as error:
         raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
+    is_unchecked = not status["stale"] and not known_heads.has_evidence(task.vault)
     task.log.remember_head(event_log.read_head(task.vault))
     _store_index(task, index)
 
@@ -85,13 +86,16 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if matches:
         matching_ids = {match.key.key_id for match in matches}
         volumes = [volume for volume in volumes if volume["key_id"] in matching_ids]
+    lines = screen.format_keys(rows) if rows else screen.format_summary(status)
+    if is_unchecked:
+        lines += screen.format_missing_evidence()
     return {
         "changed": bool(dest),
         "not_recoverable": sum(assessed.needs_attention for assessed in reported_keys),
         "unprotected_volumes": sum(volume["state"] in volume_states.FAILING for volume in volumes),
         "status": status,
         "results": rows,
-        "lines": screen.format_keys(rows) if rows else screen.format_summary(status),
+        "lines": lines,
     }
 
 

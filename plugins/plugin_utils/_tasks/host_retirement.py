@@ -113,6 +113,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
     if params["found"] is not None and task.host == hosts[0] and not params["finish"]:
         # The first call of a task compares the vault with the host's receipts.
         task.call(protocol.CHECK_VAULT, None, found=None)
+        known_heads.require_current(task.vault, refused="changed")
 
     plan = _Plan()
     for host in hosts:

@@ -207,20 +207,11 @@ def _read_reasons(params: protocol.Options) -> dict[str, str]:
 def _accept_rollback(task: ControllerTask[protocol.Options], reason: str) -> tuple[bool, str]:
     """Log that the operator accepts that the vault has gone back to an earlier state, as after restoring a backup.
 
-    The Ansible controller detects this by remembering log events that the vault no longer has. It now forgets them.
-
     Returns:
         Whether there was a rollback, and a line for the summary.
     """
-    lost_heads = known_heads.find_missing_heads(task.vault)
-    if not lost_heads:
+    if not task.log.accept_rollback(reason):
         return False, "There is no rollback to accept."
-
-    if not task.check_mode:
-        latest = lost_heads[-1]
-        detail = f"the log had event {latest.number}, {latest.digest}: {reason}"
-        task.log.write(acceptances.ROLLBACK, "success", detail=detail)
-        known_heads.forget(task.vault, lost_heads)
     verb = "would be" if task.check_mode else "was"
     return True, f"The rollback {verb} accepted. {_AFTER_ROLLBACK}"
 

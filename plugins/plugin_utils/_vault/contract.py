@@ -24,9 +24,11 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import cached_property
 from types import TracebackType
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNameError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.evidence import RollbackEvidence
 
 #: A top-level prefix and one to four segments. Without dots or upper case, a name means the same in every backend.
 _PATH = re.compile(r"[a-z]{1,32}(?:/[0-9a-z]{1,64}){1,4}")
@@ -55,6 +57,11 @@ class Vault(ABC):
     address = ""
     #: The objects that ``read_ahead`` has fetched and ``read`` has not returned yet.
     _prefetched: dict[str, bytes] | None = None
+
+    @cached_property
+    def evidence(self) -> RollbackEvidence:
+        """The task's evidence of a rollback. It belongs to the open vault, so that no check can omit it."""
+        return RollbackEvidence()
 
     def create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
         """Store a batch of objects durably, and return the paths that were newly created.

@@ -15,7 +15,7 @@ import importlib
 import json
 import subprocess
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
@@ -141,9 +141,12 @@ class Machine:
             """
             if step == _vault_match.STEP:  # unwrapped here, so that the hooks see the step itself
                 compared = _vault_match.compare_receipts(params.get("state_dir"), relay)
+                recent = json.dumps(_vault_match.list_recent_receipts(params.get("state_dir")))
+                returned = {_vault_match.RECENT: json.loads(recent)}
                 if compared[_vault_match.UNMATCHED] or relay["wrapped"] is None:
-                    return HostReply(False, [], json.loads(json.dumps(compared)), {})
-                return call(relay["wrapped"]["step"], relay["wrapped"]["relay"], predicting, **changed)
+                    return HostReply(False, [], json.loads(json.dumps(compared)), returned)
+                reply = call(relay["wrapped"]["step"], relay["wrapped"]["relay"], predicting, **changed)
+                return replace(reply, raw={**reply.raw, **returned})
             self.calls.append(step)
             carried = json.loads(json.dumps(relay))
             if self.on_relay:

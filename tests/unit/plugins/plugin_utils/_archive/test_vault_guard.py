@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_mat
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     VaultMoved,
+    VaultRolledBack,
     VaultUnavailable,
     WrongVault,
 )
@@ -183,6 +184,29 @@ def test_a_vault_that_lacks_only_the_later_events_warns(site):
     result = site.archive()
     assert result["changed"]
     assert result["warnings"]
+
+
+@pytest.mark.parametrize("option", ["accept_rollback", "accept_new_vault"])
+def test_a_receipt_of_a_lost_archive_stops_only_its_host_until_an_acceptance(site, monkeypatch, option):
+    backup = site.back_up()
+    site.provision()
+    site.restore(backup)
+    old, new = site.keys
+    keys = [{"key": old["key"], "state": "absent"}, {"key": new["key"], "usage": new["usage"]}]
+    removal = {"keys": keys, "recovery_groups": site.firm.groups()}
+
+    monkeypatch.setenv("XDG_STATE_HOME", str(site.directory / "first job"))
+    with pytest.raises(VaultRolledBack, match=f"a receipt of this host.*{option}"):
+        site.host.run("private_key", **removal)
+    assert not site.firm.read_status()["status"]["stale"]
+    assert not _merge(site, accept_rollback="a host says so")["changed"]
+
+    monkeypatch.setenv("XDG_STATE_HOME", str(site.directory / "second job"))
+    assert _merge(site, **{option: "disk failure"})["changed"]
+    monkeypatch.setenv("XDG_STATE_HOME", str(site.directory / "third job"))
+    assert not _merge(site, **{option: "disk failure"})["changed"]
+    assert _vault_match.RECENT not in site.host.run("private_key", **removal)
+    assert not Path(old["key"]).exists()
 
 
 def test_a_migrated_vault_is_the_same_vault(site):

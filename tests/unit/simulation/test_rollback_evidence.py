@@ -1,0 +1,94 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A controller without state notices a restored backup, and ordinary runs write again what hosts can prove."""
+
+import os
+import shutil
+import tempfile
+from unittest import mock
+
+import pytest
+from simulation.player import playbooks
+from simulation.player.runs import Run
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+
+pytestmark = pytest.mark.system
+
+
+class Jobs:
+    """Runs each playbook with an empty state directory, as a CI job does."""
+
+    def __init__(self, world):
+        self.world = world
+        self.host_variables = {}
+
+    def play(self, playbook, **variables):
+        site = self.world.build_site()
+        for name, own in self.host_variables.items():
+            site.hosts[name].update(own)
+        state = tempfile.mkdtemp(dir=self.world.directory)
+        with mock.patch.dict(os.environ, {**self.world.build_environment(), "XDG_STATE_HOME": state}):
+            return playbooks.play(site, Run(playbook, variables))
+
+    def succeed(self, playbook, **variables):
+        outcome = self.play(playbook, **variables)
+        assert outcome.succeeded, outcome.message
+        return outcome
+
+    def back_up(self):
+        shutil.copy(self.world.vault_path, self.world.directory / "backup.db")
+
+    def restore(self):
+        shutil.copy(self.world.directory / "backup.db", self.world.vault_path)
+
+    def open_vault(self):
+        return open_vault({"path": str(self.world.vault_path)})
+
+    def lose_events(self, count):
+        """Append events, restore the vault's earlier state, and return the last lost head."""
+        self.back_up()
+        with self.open_vault() as vault:
+            for _ in range(count):
+                head = event_log.append(vault, action="audit", outcome="success", actor="test", host="localhost")
+        self.restore()
+        return {"number": head.number, "digest": head.digest}
+
+
+@pytest.fixture
+def jobs(simulation):
+    return Jobs(simulation.world)
+
+
+def test_expected_heads_stop_playbooks_until_that_rollback_is_accepted(jobs):
+    host = jobs.world.add_host("www")
+    jobs.succeed("provision")
+    head = jobs.lose_events(5)
+    expected = {"keyops_expected_heads": [head], "keyops_reason": "a test"}
+
+    assert "remembers no head" in jobs.succeed("status").screen
+    assert "was rolled back" in jobs.play("status", **expected).message
+    assert "was rolled back" in jobs.play("retire_host", keyops_host=host.name, **expected).message
+    assert "was rolled back" in jobs.play("compromise", keyops_compromised_host=host.name, **expected).message
+    assert "each item needs a number" in jobs.play("status", keyops_expected_heads=[{"number": 1}]).message
+    jobs.succeed("status", keyops_known_lost_heads=[head["digest"]], **expected)
+
+    jobs.succeed("merge", keyops_accept_rollback="disk failure", **expected)
+    assert "remembers no head" not in jobs.succeed("status", **expected).screen
+    assert "was rolled back" in jobs.play("status", keyops_expected_heads=[jobs.lose_events(1)]).message
+
+
+def test_another_vault_expects_only_its_own_heads(jobs):
+    jobs.world.add_host("www")
+    staging = jobs.world.add_host("www").name
+    jobs.host_variables[staging] = {"keyops_vault": {"path": str(jobs.world.directory / "staging" / "vault.db")}}
+    jobs.succeed("provision")
+    heads = [jobs.lose_events(1)]
+
+    assert "remembers no head" in jobs.succeed("status", keyops_vault_of=staging, keyops_expected_heads=heads).screen
+    jobs.host_variables[staging]["keyops_expected_heads"] = heads
+    assert "was rolled back" in jobs.play("status", keyops_vault_of=staging).message
+    jobs.succeed("status")
