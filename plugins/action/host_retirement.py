@@ -17,6 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.host_retirement import run
 
 
@@ -31,7 +33,7 @@ class ActionModule(LifecycleAction):
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         without_keys = self._list_hosts_without_keys(task.host)
 
-        def read_declared(host: str) -> object:
+        def read_declared(host: str) -> list[Declaration] | None:
             """Return the keys that a host declares for the task's vault."""
             if host in without_keys or task.uses_other_vault(host):
                 return []
@@ -50,9 +52,10 @@ class ActionModule(LifecycleAction):
             return set()  # the play may declare keys for all hosts
         return hosts
 
-    def _read_declared(self, host: str) -> object:
-        """Return the value of ``keyops_keys`` for a host of the inventory, or None if it cannot be evaluated."""
+    def _read_declared(self, host: str) -> list[Declaration] | None:
+        """Return the items of ``keyops_keys`` for a host of the inventory, or None if it cannot be evaluated."""
         _name, variables, _own = next(iterate_host_variables([host], self._variables))
         if not variables.get("keyops_keys"):
             return []
-        return evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys")
+        keys = evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys")
+        return None if keys is None else declarations.read_leniently(keys)

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import failed_replacements
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_compromise import run
 
@@ -81,7 +82,7 @@ class ActionModule(LifecycleAction):
                 continue
             scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
             try:
-                items = scope.read_items("keyops_keys", declared_owners.OPTIONS)
+                items = declarations.read(scope.read_items("keyops_keys", declared_owners.OPTIONS))
                 owned += declared_owners.read(host, items, scope.read("keyops_key_owner"))
             except OptionError as error:
                 raise OptionError(

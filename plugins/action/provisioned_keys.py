@@ -18,7 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.provisioned_keys import run
 
 
@@ -42,7 +43,7 @@ class ActionModule(LifecycleAction):
     presumes_vault = True
 
     #: The option ``keys``, which validation replaces with one list for each module.
-    _declared: list[object]
+    _declared: list[Declaration]
     #: By key reference, the names that come from the host's facts.
     _names: Mapping[str, unknown_names.Names] = MappingProxyType({})
     _without_request: Sequence[str] = ()
@@ -60,15 +61,11 @@ class ActionModule(LifecycleAction):
         return any(self._user_options.get(name) for name in ("generate", "archive", "disks"))
 
     def _validate_options(self) -> dict[str, Any]:
-        self._names = self._gather_names()
-        if self._names:
-            self._user_options = {
-                **self._user_options,
-                "keys": fact_names.fill(self._user_options["keys"], self._names),
-            }
-        self._declared = self._user_options.get("keys") or []
+        declared = declarations.read_leniently(self._user_options.get("keys"))  # ``expand`` refuses anything else
+        self._names = self._gather_names(declared)
+        self._declared = fact_names.fill(declared, self._names)
         issuer = self._user_options.get("issuer")
-        self._user_options = declared_keys.expand(self._user_options, self._warn)
+        self._user_options = declared_keys.expand(self._user_options, self._declared, self._warn)
         self._without_request = declared_keys.list_without_request(self._declared, issuer)
         return super()._validate_options()
 

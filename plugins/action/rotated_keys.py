@@ -24,8 +24,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_peers, rotation_services
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rotated_keys
@@ -58,6 +60,8 @@ class ActionModule(LifecycleAction):
     _requires_connection = False
     #: By key reference, the names that the inventory leaves to the host's facts.
     _names: Mapping[str, unknown_names.Names] = MappingProxyType({})
+    #: The items of the option ``keys``, with those names.
+    _declared: Sequence[Declaration] = ()
 
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
         """Rotate the keys. For the role, which sets ``previous``, also notify their services."""
@@ -72,6 +76,7 @@ class ActionModule(LifecycleAction):
         return rotation_services.advance(
             result,
             self._user_options,
+            self._declared,
             rotate=lambda options: self.run_action("keyops.lifecycle.rotated_keys", options, self._variables),
             serve=lambda options: self.run_action("keyops.lifecycle.key_services", options, self._variables),
         )
@@ -88,14 +93,9 @@ class ActionModule(LifecycleAction):
     def _validate_options(self) -> dict[str, Any]:
         """Validate the options except ``keys``, whose items the modules that use them validate."""
         options = self._user_options
-        try:
-            typed.require_keys(options.get("keys", []))
-        except OptionError as error:
-            raise OptionError(f"keyops_keys: {error}") from None
-
-        self._names = self._find_names()
-        if self._names:
-            options = {**options, "keys": fact_names.fill(options["keys"], self._names)}
+        declared = declared_keys.read(options.get("keys", []))
+        self._names = self._find_names(declared)
+        self._declared = fact_names.fill(declared, self._names)
         self._user_options = {name: value for name, value in options.items() if name != "keys"}
         try:
             params = super()._validate_options()
@@ -103,12 +103,12 @@ class ActionModule(LifecycleAction):
             self._user_options = options
         return {**params, "keys": options.get("keys", [])}
 
-    def _find_names(self) -> Mapping[str, unknown_names.Names]:
+    def _find_names(self, declared: Sequence[Declaration]) -> Mapping[str, unknown_names.Names]:
         """Return the names that need facts. A run gathers them once, and never to replace stolen keys."""
         previous = self._user_options.get("previous")
         if isinstance(previous, Mapping) and "progress" in previous:
             return dict(previous["progress"].get("names", {}))
-        return {} if self._user_options.get("compromised") else self._gather_names()
+        return {} if self._user_options.get("compromised") else self._gather_names(declared)
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         others = [name for name in self._variables.get("ansible_play_hosts_all", ()) if name != task.host]
@@ -123,7 +123,7 @@ class ActionModule(LifecycleAction):
             scope=self._name_scope(),
             play=run_notes.name_play(self._variables),
         )
-        return rotated_keys.run(task, peers)
+        return rotated_keys.run(task, peers, self._declared)
 
     def _name_scope(self) -> str:
         """Return ``Peers.scope``. A host that has a result already may be running the same play a second time."""
@@ -135,9 +135,8 @@ class ActionModule(LifecycleAction):
     def _list_keys(self, host: str) -> Iterator[str]:
         """Yield the reference of each key, and the device of each disk, that a host declares."""
         [(_name, variables, _own)] = iterate_host_variables([host], self._variables)
-        for item in evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys") or ():
-            if isinstance(item, Mapping) and "key" in item:
-                yield str(item["key"])
+        keys = evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys")
+        yield from (item.key for item in declarations.read_leniently(keys) if item.has_key)
         try:
             disks = DiskVariable(self._templar, variables).read_without_credentials()
         except OptionError:  # that host's own task reports it

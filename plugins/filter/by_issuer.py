@@ -56,6 +56,7 @@ from ansible.errors import AnsibleFilterError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 
 
 def by_issuer(
@@ -72,7 +73,9 @@ def by_issuer(
         AnsibleFilterError: An issuer is invalid, or a key has no path for its certificate.
     """
     try:
-        return issuers.group_by_issuer(declared_keys.normalize(keys), issuer, passphrases)
+        declared = declarations.read(keys)
+        declared_keys.require_valid(declared)
+        return issuers.group_by_issuer(declared, issuer, passphrases)
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from error
 

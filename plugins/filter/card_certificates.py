@@ -48,10 +48,10 @@ from typing import Any
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 
 def card_certificates(
@@ -79,21 +79,21 @@ def card_certificates(
             if certificate:
                 items.append(_build_item(export["dest"], export, certificate))
 
-        for item in short_form.expand_valid(keys):
+        for item in map(Declaration, keys):
             # Only a URI of a token can be the destination of an export in the format "token".
-            is_on_card = KeyLocation.parse(str(item.get("key"))).kind is TOKEN and _identify_card(item["key"]) in cards
+            is_on_card = item.location.kind is TOKEN and _identify_card(item.key) in cards
             if is_on_card and _has_certificate(item, issuer):
-                items.append(_build_item(item["key"], item, issuers.get_certificate_path(item)))
+                items.append(_build_item(item.key, item.options, item.choose_certificate_path()))
     except (KeyopsError, KeyError, IndexError) as error:
         raise AnsibleFilterError(f"card_certificates: {error}") from error
     return items
 
 
-def _has_certificate(item: Mapping[str, Any], default_issuer: object) -> bool:
+def _has_certificate(item: Declaration, default_issuer: object) -> bool:
     """Return whether a key's inventory entry names a certificate file, or has a CSR and a CA to issue one."""
-    if item.get("certificate"):
+    if item.certificate:
         return True
-    return "request" in item and bool(issuers.get_issuer(item, default_issuer))
+    return item.has_request and bool(issuers.get_issuer(item, default_issuer))
 
 
 def _identify_card(key_uri: str) -> tuple[str | None, ...]:

@@ -59,6 +59,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.crl
     list_renewals,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 
 
 def crl_renewals(
@@ -69,7 +70,9 @@ def crl_renewals(
 ) -> list[Renewal]:
     """Return the keys' CAs on tokens and other hosts, each with the one of ``hosts`` that renews its CRL."""
     try:
-        renewals = list_renewals(declared_keys.normalize(keys), issuer)
+        declared = declarations.read(keys)
+        declared_keys.require_valid(declared)
+        renewals = list_renewals(declared, issuer)
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from error
     if hostvars is not None:

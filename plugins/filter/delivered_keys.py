@@ -50,7 +50,8 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.signing_register import SIGNING_USAGES
 
 
@@ -67,11 +68,13 @@ def delivered_keys(
         rows: The results of the module key_export.
         keys: The host's keys, like the inventory variable ``keyops_keys``.
     """
-    declared = {item["key"]: item for item in short_form.expand_valid(keys)}
+    declared = {item.key: item for item in map(Declaration, keys)}
     items: dict[str, dict[str, object]] = {}
     for export in exports:
         for exported in export["keys"]:
-            items[exported["key"]] = _build_removal_item(exported, declared.get(exported["key"], {}))
+            items[exported["key"]] = _build_removal_item(
+                exported, declared.get(exported["key"], declarations.UNDECLARED)
+            )
     for row in rows:
         if row["format"] != "token":  # a released result of key_export; only this format can hold a signing key
             continue
@@ -81,7 +84,7 @@ def delivered_keys(
     return list(items.values())
 
 
-def _build_removal_item(exported: Mapping[str, Any], declared: Mapping[str, Any]) -> dict[str, object]:
+def _build_removal_item(exported: Mapping[str, Any], declared: Declaration) -> dict[str, object]:
     """Return the ``state: absent`` entry with which the module private_key deletes an exported key from the host.
 
     ``exported`` is the key's entry in the export, and ``declared`` its entry in the inventory, which may be empty.
@@ -91,9 +94,10 @@ def _build_removal_item(exported: Mapping[str, Any], declared: Mapping[str, Any]
         item["passphrase"] = exported["passphrase"]
     if exported.get("certificate") not in (None, exported["key"]):
         item["certificates"] = [exported["certificate"]]
+    options = declared.to_item()
     for name in ("usage", "destroy_unarchived"):
-        if name in declared:
-            item[name] = declared[name]
+        if name in options:
+            item[name] = options[name]
     return item
 
 

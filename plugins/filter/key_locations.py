@@ -40,13 +40,20 @@ _value:
   elements: dict
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_locations import list_locations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+
+
+def key_locations(keys: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
+    """Return the option ``other_keys`` of key_archive for a list like ``keyops_keys``."""
+    return list_locations(map(Declaration, keys))
 
 
 class FilterModule:
     """Register the filter with Ansible."""
 
     def filters(self) -> dict[str, Callable[..., object]]:
-        return {"key_locations": list_locations}
+        return {"key_locations": key_locations}

@@ -84,7 +84,7 @@ def key_options(
     if module not in names:
         raise AnsibleFilterError(f"key_options: module must be one of {', '.join(names)}, not {module!r}")
     try:
-        return declared_keys.select(keys, module, issuer, notifies, Display().warning)
+        return declared_keys.select(declared_keys.read(keys), module, issuer, notifies, Display().warning)
     except OptionError as error:
         raise AnsibleFilterError(str(error)) from None
 

@@ -54,6 +54,7 @@ from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 
 
 def must_archive(
@@ -68,9 +69,10 @@ def must_archive(
         AnsibleFilterError: The list, the policy or, without ``recovery_groups``, an entry is invalid.
     """
     try:
-        return required_archives.list_required(keys, policy, recovery_groups)
+        required = required_archives.list_required(declarations.read(keys), policy, recovery_groups)
     except OptionError as error:
         raise AnsibleFilterError(f"must_archive: {error}") from error
+    return [item.to_item() for item in required]
 
 
 class FilterModule:

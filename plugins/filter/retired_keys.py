@@ -50,7 +50,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_removal_item
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 
 def retired_keys(
@@ -65,8 +65,8 @@ def retired_keys(
             passed are selected.
     """
     items: dict[str, dict[str, Any]] = {}
-    for item in short_form.expand_valid(keys):
-        items.setdefault(item["key"], {}).update(item)
+    for item in map(Declaration, keys):
+        items.setdefault(item.key, {}).update(item.to_item())
     removed = []
     for row in rows:
         for old in row["old"]:

@@ -53,7 +53,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_successor_item
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 #: The states of a key whose successor must be generated, must be certified, or is ready.
 _STATES_WITH_SUCCESSOR = ("due", "waiting", "ready")
@@ -71,7 +71,7 @@ def successor_keys(
         rows: The results of the module key_rotation_info.
         rotated: That module's option ``keys``, which names the certificates.
     """
-    declared = {item["key"]: item for item in short_form.expand_valid(keys)}
+    declared = {item.key: item for item in map(Declaration, keys)}
     certificates = {item["key"]: item.get("certificate") for item in rotated}
     successors = []
     for row in rows:

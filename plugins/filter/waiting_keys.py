@@ -49,14 +49,14 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_waiting_item
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 
 def waiting_keys(
     keys: Sequence[Mapping[str, Any]], rows: Sequence[Mapping[str, Any]], issuer: object = None
 ) -> list[dict[str, Any]]:
     """Return the item of each key whose CSR waits, with the paths that its row has."""
-    declared = {item["key"]: item for item in short_form.expand_valid(keys)}
+    declared = {item.key: item for item in map(Declaration, keys)}
     return [build_waiting_item(declared[row.get("declared_key", row["key"])], row, issuer) for row in rows]
 
 

@@ -45,7 +45,9 @@ from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, get_usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form, typed
+from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 
 def archivable(value: object) -> bool:
@@ -61,7 +63,7 @@ def archivable(value: object) -> bool:
     if isinstance(value, str):
         value = {"usage": value}
     if isinstance(value, Mapping) and "purpose" in value and "key" in value:  # an item of keyops_keys
-        value = short_form.expand_valid([value])[0]
+        value = Declaration(value).to_item()
     if not isinstance(value, Mapping) or not {"usage", "archivable"} & set(value):
         raise AnsibleFilterError("archivable: expected a usage, or a dictionary with usage and optionally algorithm")
     if isinstance(value.get("archivable"), bool):
@@ -70,9 +72,10 @@ def archivable(value: object) -> bool:
     algorithm = value.get("algorithm")
     if usage not in (None, "conflict"):
         try:
-            usage = typed.normalize_declared_key({"usage": usage})["usage"]
+            normalized, _warnings = typed.read({"usage": {"type": "str", "choices": USAGES}}, {"usage": usage})
         except OptionError as error:
             raise AnsibleFilterError(f"archivable: {error}") from error
+        usage = normalized["usage"]
     # As in the modules, an unknown usage is refused, and so is one that the algorithm's row does not list.
     return usage in NONSIGNING and (algorithm is None or usage in get_usages(str(algorithm)))
 

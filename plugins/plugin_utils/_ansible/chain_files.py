@@ -14,7 +14,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 #: Only the roles define it, so a module in the user's own task reads no variable.
 _KEYS = "__keyops_keys"
@@ -35,17 +36,17 @@ def find(templar: Any, variables: Mapping[str, object], host: str) -> ChainFiles
     if _KEYS not in variables:
         return files
     scope = VariableScope(templar, variables)
-    keys = scope.read(_KEYS)
-    items = [item for item in keys if isinstance(item, Mapping)] if isinstance(keys, list) else []
+    items = declarations.read_leniently(scope.read(_KEYS))
 
-    for issuer in [scope.read(_ISSUER), *(item.get("issuer") for item in items)]:
+    for issuer in [scope.read(_ISSUER), *(item.choose_issuer(None) for item in items)]:
         ca = _read_ca(scope, issuer)
         if ca.get("certificate") and "host" not in ca:
             files.on_controller.append(str(ca["certificate"]))
         elif ca.get("certificate") and ca["host"] == host:
             files.on_host.append(str(ca["certificate"]))
     for item in items:
-        files.on_host.extend(_list_paths(short_form.expand(item)))
+        item.require_parsed()
+        files.on_host.extend(_list_paths(item))
     return files
 
 
@@ -60,10 +61,10 @@ def _read_ca(scope: VariableScope, issuer: object) -> dict[str, object]:
     return scope.evaluate(public, "issuer.authority")
 
 
-def _list_paths(item: Mapping[str, Any]) -> list[str]:
+def _list_paths(item: Declaration) -> list[str]:
     """Return the paths of an item's files that may have a chain."""
-    paths = [str(item[name]) for name in ("chain", "fullchain", "certificate") if item.get(name)]
-    request = item.get("request")
-    if not item.get("certificate") and isinstance(request, Mapping) and request.get("path"):
-        paths.append(short_form.derive_certificate_path(str(request["path"]), None))
+    named = (item.options.get("chain"), item.options.get("fullchain"), item.certificate)
+    paths = [str(path) for path in named if path]
+    if not item.certificate and item.request.get("path"):
+        paths.append(short_form.derive_certificate_path(str(item.request["path"]), None))
     return paths

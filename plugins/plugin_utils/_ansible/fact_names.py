@@ -19,7 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable
     NOT_SEARCHED,
     VariableScope,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import Names
 
 VARIABLE = "keyops_keys"
@@ -63,15 +64,15 @@ def resolve(templar: Any, variables: Mapping[str, Any], facts: Mapping[str, obje
     resolved = _Rewriter(templar, variables, evaluate).rewrite()
     items = VariableScope(templar, resolved).read_items(VARIABLE, (*_EXPANDED_OPTIONS, *unknown_names.OPTIONS))
     none: Names = {"subject": None, "subject_alt_name": []}
-    return {str(item.get("key")): {**none, **unknown_names.read(item)} for item in short_form.expand_valid(items)}
+    return {item.key: {**none, **unknown_names.read(item.options)} for item in declarations.read(items)}
 
 
-def fill(keys: Sequence[Any], names_by_key: Mapping[str, Names]) -> list[Any]:
-    """Return an unvalidated list of keys with the unknown names replaced by those that are given."""
+def fill(declared: Sequence[Declaration], names_by_key: Mapping[str, Names]) -> list[Declaration]:
+    """Return the declarations with the unknown names replaced by those that are given."""
     filled = []
-    for item in keys:
-        names = names_by_key.get(str(item.get("key"))) if unknown_names.are_in(item) else None
-        filled.append(unknown_names.fill(short_form.expand_valid([item])[0], names) if names else item)
+    for item in declared:
+        names = names_by_key.get(item.key)
+        filled.append(item.fill_names(names) if names and item.has_unknown_names else item)
     return filled
 
 

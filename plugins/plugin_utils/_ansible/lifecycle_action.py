@@ -86,6 +86,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_vaults import SELECTOR, HostVaults
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import rename_option_in_errors
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import (
@@ -412,15 +413,12 @@ class LifecycleAction(ModuleRunner):
                 params[name] = controller_paths.resolve(params[name])
         return params
 
-    def _gather_names(self) -> dict[str, unknown_names.Names]:
-        """Return, by key reference, the names in the option ``keys`` that need the host's facts.
+    def _gather_names(self, declared: Sequence[Declaration]) -> dict[str, unknown_names.Names]:
+        """Return, by key reference, the declared names that need the host's facts.
 
         The host is called only if there are any.
         """
-        keys = self._user_options.get("keys")
-        locations = (
-            [str(item.get("key")) for item in keys if unknown_names.are_in(item)] if isinstance(keys, list) else []
-        )
+        locations = [item.key for item in declared if item.has_unknown_names]
         if not locations:
             return {}
         if self._get_target_host() != self._variables.get("inventory_hostname"):

@@ -10,13 +10,13 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 #: The options that an item of ``other_keys`` has in common with a declared key.
 _OPTIONS = ("key", "passphrase", "certificate", "rotation_dir")
 
 
-def list_locations(keys: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
+def list_locations(keys: Iterable[Declaration]) -> list[dict[str, Any]]:
     """Return an item of ``other_keys`` for each key with a passphrase, and for each directory of keys that may sign.
 
     The module validates the values. Only the content of a file shows whether it is a keystore, so the host decides
@@ -24,7 +24,8 @@ def list_locations(keys: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:
     """
     locations = []
     seen = set()
-    for item in short_form.expand_valid(keys):
+    for declared in keys:
+        item = declared.to_item()
         if not item.get("key"):
             continue
         directories = _describe_directories(item)

@@ -417,11 +417,11 @@ def _plan_permission_changes(key: ObservedKey, mode: int, rules: Mapping[str, Ru
     if new_mode != mode and new_mode & _OWNER_READ:
         changes["mode"] = f"{new_mode:04o}"
 
-    owner = _choose_owner_or_group(key.declared.get("owner"), rules.get("owners"))
+    owner = _choose_owner_or_group(key.declared.options.get("owner"), rules.get("owners"))
     if owner is not None and owner != key.owner:
         changes["owner"] = owner
 
-    group = _choose_owner_or_group(key.declared.get("group"), rules.get("groups"))
+    group = _choose_owner_or_group(key.declared.options.get("group"), rules.get("groups"))
     if group is not None and group != key.group:
         changes["group"] = group
     return changes

@@ -28,7 +28,7 @@ def find_shared_tokens(keys: Iterable[ObservedKey]) -> SharedTokens:
     """Return the tokens on which a host has an item with ``shared_hsm``."""
     tokens = {}
     for key in keys:
-        shared_key = hsm_keys.read_item(key.declared)
+        shared_key = hsm_keys.read_item(key.declared.options)
         if shared_key:
             tokens[key.host, KeyLocation.parse(key.path).store_identity] = shared_key.hsm
     return tokens
@@ -68,8 +68,8 @@ def _is_declared(copy: ObservedKey) -> bool:
     """Return whether an item asks for this key, or has it as its successor or predecessor."""
     # Every host of a shared token sees a predecessor, but only the one that has replaced it has a record.
     if token_users.can_be_shared(copy.path) and key_notes.is_kept_for_decryption(copy.path, str(copy.key_id)):
-        return copy.declared.get("state") != "absent"
-    return bool(copy.declared) and copy.declared.get("state") != "absent" and copy.kept_as != protocol.EXPORT
+        return not copy.declared.is_absent
+    return bool(copy.declared) and not copy.declared.is_absent and copy.kept_as != protocol.EXPORT
 
 
 def _only_decrypts(copy: ObservedKey, vault: ObservedVault | None) -> bool:

@@ -121,8 +121,8 @@ def _list_stated_usages(key: ObservedKey, vault: ObservedVault | None) -> Iterab
 
 def _read_declared_usage(key: ObservedKey) -> str | None:
     """Return the usage that the inventory gives a key. An item with another algorithm describes the key's successor."""
-    usage = key.declared.get("usage")
-    algorithm = key.declared.get("algorithm")
+    usage = key.declared.usage
+    algorithm = key.declared.algorithm
     if usage and algorithm and key.algorithm and algorithm != key.algorithm:
         return _algorithms.choose_outgoing_usage(key.algorithm, usage)
     return usage

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedCertificate,
     ObservedKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 #: The most certificates from other hosts that are attached to one key.
 _MAX_REMOTE_CERTIFICATES = 100
@@ -28,7 +29,7 @@ _MAX_ALGORITHMS = 32
 _Key = TypeVar("_Key", bound=ObservedKey)
 
 
-def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tuple[HostSurvey, ...]:
+def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Sequence[Declaration]]) -> tuple[HostSurvey, ...]:
     """Parse and sanitize each host's result of the module private_key_info, and return the hosts sorted by name.
 
     Args:
@@ -38,7 +39,7 @@ def read_hosts(gathered: Mapping[str, Any], declared: Mapping[str, Any]) -> tupl
     """
     hosts = []
     for name in sorted(gathered):
-        hosts.append(_load_host(str(name), gathered[name], declared.get(name)))
+        hosts.append(_load_host(str(name), gathered[name], declared.get(name, ())))
     return _link_certificates_across_hosts(hosts)
 
 
@@ -92,7 +93,7 @@ def _identify_content(certificate: ObservedCertificate) -> tuple[object, ...]:
     )
 
 
-def _load_host(name: str, result: Any, declared: Any) -> HostSurvey:
+def _load_host(name: str, result: Any, declared: Sequence[Declaration]) -> HostSurvey:
     """Parse one host's result of the module private_key_info, first loading any part that was moved to disk."""
     try:
         result = spool.take(result)

@@ -226,7 +226,7 @@ def read_declared_mode(key: ObservedKey) -> int | None:
 
     Return None if there is none, or if the modules would reject it, such as 384 (0600 without quotes).
     """
-    text = str(key.declared.get("mode"))
+    text = str(key.declared.options.get("mode"))
     if not _MODE.fullmatch(text):
         return None
     return int(text, 8)
@@ -260,8 +260,8 @@ def _evaluate_file(key: ObservedKey, usage: Usage, context: KeyContext) -> Itera
                 finding = replace(finding, remedy=_RESTRICT_CONFIGURATION)
             yield finding
 
-    declared_owner = key.declared.get("owner")
-    declared_group = key.declared.get("group")
+    declared_owner = key.declared.options.get("owner")
+    declared_group = key.declared.options.get("group")
     for name, actual, declared in (("owner", key.owner, declared_owner), ("group", key.group, declared_group)):
         if declared is not None and actual is not None and str(declared) != actual:
             detail = f"its {name} is {actual}, but keyops_keys specifies {declared}"
@@ -352,7 +352,7 @@ def _needs_certificate(key: ObservedKey, vault: ObservedVault | None) -> bool:
     is_ssh_key = bool(key.ssh_uses) or key.container == "openssh"
     if is_ssh_key or not key.is_in_file or key.kept_as or kept_files.is_predecessor(key, vault):
         return False
-    return not key.declared or "request" in key.declared
+    return not key.declared or key.declared.has_request
 
 
 def _list_certificate_violations(
@@ -387,7 +387,7 @@ def _evaluate_archive(key: ObservedKey, usage: Usage, context: KeyContext) -> It
     obstacle = ""
     if key.refusal:
         obstacle = f" It cannot be archived: {key.refusal}"
-    has_opted_out = key.declared.get("archive") in (False, "never")
+    has_opted_out = key.declared.declines_archive
 
     if rule is None and not has_opted_out:
         detail = f"its usage is {usage.name}.{obstacle}"

@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedCertificate,
     ObservedKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 #: The host of the findings about a CA on the controller.
 CONTROLLER = "localhost"
@@ -47,7 +48,7 @@ class NamedCa:
     certificate: str
 
 
-def list_named(renewal: Mapping[str, Any], declared: Mapping[str, Any]) -> list[NamedCa]:
+def list_named(renewal: Mapping[str, Any], declared: Mapping[str, Sequence[Declaration]]) -> list[NamedCa]:
     """Return the distinct CAs in the validated option ``renewal``, and in the items of the option ``declared``."""
     named = set()
     for values in renewal.values():
@@ -58,10 +59,10 @@ def list_named(renewal: Mapping[str, Any], declared: Mapping[str, Any]) -> list[
     return sorted(ca for ca in named if ca.key)
 
 
-def _list_own_cas(items: object) -> Iterator[Mapping[str, Any]]:
-    """Yield the settings of each issuer ``authority`` in a host's unvalidated ``keyops_keys``."""
-    for item in items if isinstance(items, list) else ():
-        issuer = item.get("issuer") if isinstance(item, Mapping) else None
+def _list_own_cas(items: Sequence[Declaration]) -> Iterator[Mapping[str, Any]]:
+    """Yield the settings of each issuer ``authority`` in a host's items."""
+    for item in items:
+        issuer = item.choose_issuer(None)
         settings = issuer.get("authority") if isinstance(issuer, Mapping) else None
         if isinstance(settings, Mapping):
             yield settings

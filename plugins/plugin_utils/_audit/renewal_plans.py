@@ -28,7 +28,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     due_dates,
-    issuers,
     known_revocations,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
@@ -40,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
@@ -178,8 +177,8 @@ class Planner:
         if key.installed:
             return key.installed.path
         item = key.declared
-        if item.get("certificate"):
-            return str(item["certificate"])
+        if item.certificate:
+            return item.certificate
         if self._can_certify(key):
             return _find_default_certificate_path(item)
         return None
@@ -189,20 +188,19 @@ class Planner:
 
     def _can_certify(self, key: ObservedKey) -> bool:
         """Return whether the key's item has a CSR and an issuer."""
-        request = key.declared.get("request")
-        has_issuer = key.declared.get("issuer", self._get_settings(key.host).has_issuer)
-        return bool(has_issuer) and isinstance(request, Mapping) and bool(request.get("path"))
+        has_issuer = key.declared.choose_issuer(self._get_settings(key.host).has_issuer)
+        return bool(has_issuer) and bool(key.declared.request.get("path"))
 
     def _build_options(self, key: ObservedKey) -> KeyOptions:
         can_certify = self._can_certify(key)
         return KeyOptions(
             key=key.path,
-            algorithm=key.declared.get("algorithm"),
+            algorithm=key.declared.algorithm,
             certificate=self.get_certificate_path(key),
             can_certify=can_certify,
             issuer_not_after=self._find_issuer_expiry(key) if can_certify else None,
-            reuse_key=_is_enabled(key.declared.get("reuse_key")),
-            split_shared=_is_enabled(key.declared.get("split_shared")),
+            reuse_key=_is_enabled(key.declared.options.get("reuse_key")),
+            split_shared=_is_enabled(key.declared.options.get("split_shared")),
         )
 
     def _find_issuer_expiry(self, key: ObservedKey) -> datetime.datetime | None:
@@ -223,8 +221,8 @@ class Planner:
             return False
 
     def _find_ca_path(self, key: ObservedKey) -> str:
-        if "issuer" in key.declared:
-            return _get_ca_certificate_path(key.declared["issuer"])
+        if "issuer" in key.declared.options:
+            return _get_ca_certificate_path(key.declared.options["issuer"])
         return self._get_settings(key.host).ca_certificate
 
     def _load_ca(self, path: str) -> CertificateAuthority | None:
@@ -292,7 +290,7 @@ def _explain_plan(plan: KeyPlan, options: KeyOptions) -> str:
 
 def _is_rotatable(key: ObservedKey) -> bool:
     """Return whether a rotation does not skip this key's item."""
-    return key.declared.get("state") != "absent"
+    return not key.declared.is_absent
 
 
 def _is_enabled(value: object) -> bool:
@@ -302,7 +300,7 @@ def _is_enabled(value: object) -> bool:
 
 def _find_obstacle(key: ObservedKey) -> str | None:
     """Return why the host would refuse to switch this key file, as far as its mode and links show."""
-    if key.mode is not None and key.mode & stat.S_IROTH and not key.declared.get("mode"):
+    if key.mode is not None and key.mode & stat.S_IROTH and not key.declared.options.get("mode"):
         return f"{key.path}: {key_file_warnings.explain_public_mode(key.mode)}"
     if key.has_hard_links:
         return f"{key.path}: {key_file_warnings.explain_hard_links()}"
@@ -322,9 +320,9 @@ def _find_first_record_time(key: ObservedKey, vault: ObservedVault) -> datetime.
     return min(filter(None, recorded_times), default=None)
 
 
-def _find_default_certificate_path(item: DeclaredKey) -> str | None:
+def _find_default_certificate_path(item: Declaration) -> str | None:
     try:
-        return issuers.get_certificate_path(item)
+        return item.choose_certificate_path()
     except OptionError:  # the roles report it; here it must not stop the audit of all hosts
         return None
 

@@ -66,7 +66,9 @@ def _find_skipped(vault: Vault, departed_keys: Iterable[ObservedKey]) -> frozens
             if not (item.has_services or item.is_server):
                 keys_by_item[item] = key
     departed = declared_owners.find_departed(vault, list(keys_by_item))
-    skipped = [key for item, key in keys_by_item.items() if item in departed or not key.declared.get("key_owner")]
+    skipped = [
+        key for item, key in keys_by_item.items() if item in departed or not key.declared.options.get("key_owner")
+    ]
     return frozenset((key.host, key.location) for key in skipped)
 
 
@@ -84,7 +86,7 @@ def find(keys: Sequence[ObservedKey], vault: ObservedVault | None, planner: Plan
             is_inherited = causes == {RevocationCause.OF_CA}
             detail = f"the certificate {path} is {'from a banned or revoked CA' if is_inherited else 'revoked'}"
             yield Finding(finding_kinds.CERTIFICATE_REVOKED, key.host, key.location, key_id, detail)
-        if (key.host, str(key.declared.get("key"))) in vault.rolled_back:
+        if (key.host, key.declared.key) in vault.rolled_back:
             detail = "its services rejected a new key or certificate, and the previous one was restored"
             yield Finding(finding_kinds.CHANGE_ROLLED_BACK, key.host, key.location, key_id, detail)
 
@@ -94,7 +96,7 @@ def _build_leaf(key: ObservedKey, certificate: ObservedCertificate) -> revoked_c
 
 
 def _is_rotated(key: ObservedKey) -> bool:
-    return kept_files.is_in_use(key) and key.declared.get("state") != "absent"
+    return kept_files.is_in_use(key) and not key.declared.is_absent
 
 
 def _find_revocation(

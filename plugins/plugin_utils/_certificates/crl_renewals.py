@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
     AuthorityIssuer,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 #: The fact in which the role certify keeps each host's renewals.
 _FACT = "__keyops_crl_renewals"
@@ -36,7 +36,7 @@ class Renewal(TypedDict):
     leader: str | None
 
 
-def list_renewals(keys: Iterable[DeclaredKey], default: object) -> list[Renewal]:
+def list_renewals(keys: Iterable[Declaration], default: object) -> list[Renewal]:
     """Return each distinct CA of these keys whose CRL only a task can renew. Raise OptionError for an invalid one."""
     renewals: dict[str, Renewal] = {}
     for index, key in enumerate(keys):

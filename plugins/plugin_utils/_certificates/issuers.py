@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Determine the issuer and the certificate path of each key in a list like ``keyops_keys``.
+"""Determine the issuer of each declared key, and group the keys by issuer.
 
 An item has its own ``issuer`` or that of its host; ``issuer: false`` means none. issuer_kinds/ has all that depends on
 the kind of an issuer.
@@ -15,10 +15,8 @@ from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SELF_SIGNED, SIGNING_CSR_CONTENT
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 #: When a certificate is renewed if its key's store may refuse a rotation, as some tokens do.
 _RENEW_DAYS = 30
@@ -35,7 +33,7 @@ class IssuerGroup(TypedDict):
     certificates: list[dict[str, Any]]
 
 
-def get_issuer(item: Mapping[str, Any], default: object) -> dict[str, Any] | None:
+def get_issuer(item: Declaration, default: object) -> dict[str, Any] | None:
     """Return the settings of the CA that certifies a key: the key's own option ``issuer``, or else ``default``.
 
     ``item`` is the key's entry in the inventory. Return None if the key gets no certificate: it has no issuer or no
@@ -48,18 +46,20 @@ def get_issuer(item: Mapping[str, Any], default: object) -> dict[str, Any] | Non
         raise OptionError(
             f"keyops_issuer: it must be a dictionary with one of {', '.join(registry.KINDS)}, or just {SELF_SIGNED}"
         )
-    declared = item.get("issuer", default)
-    if item.get("state", "present") == "absent" or not declared:
+    declared = item.choose_issuer(default)
+    if item.is_absent or not declared:
         return None
-    if "path" not in item.get("request", {}):
-        if "issuer" in item:
-            raise OptionError(f"issuer: {item.get('key')} has no request.path, so there is no CSR to sign")
+    if not isinstance(item.options.get("request", {}), Mapping):
+        raise OptionError(f"{item.key}: request: must be a dictionary of options")
+    if "path" not in item.request:
+        if "issuer" in item.options:
+            raise OptionError(f"issuer: {item.key} has no request.path, so there is no CSR to sign")
         return None
 
-    issuer = validate_issuer(declared, str(item.get("key")))
-    csr_options = {**item, **item["request"]}
+    issuer = validate_issuer(declared, item.key)
+    csr_options = {**item.options, **item.request}
     if csr_options.get("challenge_password") and not registry.load(issuer).replies_in_files:
-        raise OptionError(f"challenge_password: for {item.get('key')}: only an issuer with tasks can use one; omit it")
+        raise OptionError(f"challenge_password: for {item.key}: only an issuer with tasks can use one; omit it")
     return issuer
 
 
@@ -70,20 +70,7 @@ def validate_issuer(option: object, key: str) -> dict[str, Any]:
     return {issuer.kind: issuer.settings}
 
 
-def get_certificate_path(item: Mapping[str, Any]) -> str:
-    """Return the path of a key's certificate file, given the key's inventory entry, which must specify a CSR.
-
-    Without the option ``certificate``, it is derived from the CSR's path: ``mail.csr`` gives ``mail.pem``.
-
-    Raises:
-        OptionError: The default is the path of the key.
-    """
-    if item.get("certificate"):
-        return str(item["certificate"])
-    return short_form.derive_certificate_path(str(item["request"]["path"]), item.get("key"))
-
-
-def group_by_issuer(keys: Iterable[DeclaredKey], default: object, passphrases: bool = False) -> list[IssuerGroup]:
+def group_by_issuer(keys: Iterable[Declaration], default: object, passphrases: bool = False) -> list[IssuerGroup]:
     """Group the inventory's keys by their CA, and convert each to an entry of key_certificate's option ``keys``.
 
     Keys that get no certificate are skipped.
@@ -123,38 +110,38 @@ def _find_or_add_group(groups: list[IssuerGroup], issuer: Mapping[str, Any]) -> 
     return group
 
 
-def _build_certificate_item(key: DeclaredKey, with_passphrase: bool) -> dict[str, Any]:
+def _build_certificate_item(key: Declaration, with_passphrase: bool) -> dict[str, Any]:
     """Convert a key's inventory entry to the options with which the module key_certificate gets its certificate.
 
     They are the key's location and purpose, the certificate's path, and the CSR and renewal options, but not the CA's
     settings. The key's passphrase or PIN is included only if ``with_passphrase`` is set.
     """
-    csr_options = {name: value for name, value in key["request"].items() if name in _CSR_OPTIONS}
-    item: dict[str, Any] = {"key": key.get("key"), "certificate": get_certificate_path(key), **csr_options}
-    if key.get("usage"):
-        item["usage"] = key["usage"]
-    if key.get("purpose"):
+    csr_options = {name: value for name, value in key.request.items() if name in _CSR_OPTIONS}
+    item: dict[str, Any] = {"key": key.options.get("key"), "certificate": key.choose_certificate_path(), **csr_options}
+    if key.usage:
+        item["usage"] = key.usage
+    if key.has_purpose:
         item["replace_placeholder"] = True
-    if key.get("rotation_dir"):
-        item["rotation_dir"] = key["rotation_dir"]
-    if KeyLocation.parse(str(key.get("key"))).capabilities.may_refuse_rotation:
+    if key.options.get("rotation_dir"):
+        item["rotation_dir"] = key.options["rotation_dir"]
+    if key.location.capabilities.may_refuse_rotation:
         item["renew_days"] = _RENEW_DAYS
 
     # The role rotate adds these two members. Users cannot declare them, so they are not in DeclaredKey.
-    members: Mapping[str, object] = key
+    members: Mapping[str, object] = key.options
     for name in ("renew", "replaces"):
         if members.get(name):
             item[name] = members[name]
 
-    if key.get("certificate_on_token"):
-        item["certificate_on_token"] = key["certificate_on_token"]
+    if key.options.get("certificate_on_token"):
+        item["certificate_on_token"] = key.options["certificate_on_token"]
     for name in ("passphrase", "pin"):
         if with_passphrase and members.get(name):
             item[name] = members[name]
     return item
 
 
-def list_certificate_items(keys: Iterable[DeclaredKey], default: object) -> list[dict[str, Any]]:
+def list_certificate_items(keys: Iterable[Declaration], default: object) -> list[dict[str, Any]]:
     """Convert the inventory's keys to key_certificate's option ``keys``, with passphrases and grouped by CA.
 
     ``default`` is the option ``issuer`` for keys without their own. Keys that get no certificate are skipped.

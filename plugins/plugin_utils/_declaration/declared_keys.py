@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Convert a list like ``keyops_keys`` into the option ``keys`` of each module.
+"""Validate declarations, and convert them into the option ``keys`` of each module.
 
 _items/key_schema.py declares the options of an item and their consumers. Any other option is refused, because a
 misspelt one would otherwise be dropped silently.
@@ -10,7 +10,8 @@ misspelt one would otherwise be dropped silently.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
@@ -19,14 +20,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import option_hints
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema, short_form, typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, key_schema
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 Warn = Callable[[str], None]
 #: An item of a module's option ``keys``, before that module validates it.
@@ -53,10 +53,17 @@ _KEY_OPTIONS_OF_CSR = ("key", "usage", "passphrase", "pin")
 _MAX_REPORTED_ITEMS = 10
 
 
-def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
+def read(keys: Sequence[Any]) -> list[Declaration]:
+    """Return the declarations in ``keyops_keys``. Raise OptionError unless that is a list of dictionaries."""
+    with _name_variable_in_errors():
+        return declarations.read(keys)
+
+
+def expand(options: Mapping[str, Any], declared: Sequence[Declaration], warn: Warn) -> dict[str, Any]:
     """Split the user's list of keys into one list for each step of provisioning, such as generating or archiving.
 
     ``options`` are those of the Ansible module provisioned_keys, which runs another module for each step.
+    ``declared`` has the items of its option ``keys``.
 
     Returns:
         A copy of the options in which these lists replace ``keys`` and the default certificate ``issuer``.
@@ -74,16 +81,18 @@ def expand(options: Mapping[str, Any], warn: Warn) -> dict[str, Any]:
         raise OptionError(f"keys: it replaces {', '.join(conflicting)}; use one or the other")
 
     validated, _warnings = validation.read(_options.DECLARED_KEYS, {"notifies": expanded.get("notifies") or False})
+    with _name_variable_in_errors():
+        declarations.require_list(keys)
     for module, name in _options.KEYS_OPTION_BY_MODULE.items():
         if module == "key_archive" and not expanded.get("recovery_groups"):
             continue
-        expanded[name] = select(keys, module, issuer, validated["notifies"], warn)
+        expanded[name] = select(declared, module, issuer, validated["notifies"], warn)
     if expanded.get("archive"):
-        expanded.setdefault("other_keys", key_locations.list_locations(keys))
+        expanded.setdefault("other_keys", key_locations.list_locations(declared))
     return expanded
 
 
-def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
+def select(keys: Sequence[Declaration], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
     """Convert the user's list of keys (the variable ``keyops_keys``) into the option ``keys`` of one Ansible module.
 
     Only the keys that apply to the module are returned, each with only the options that the module accepts.
@@ -94,42 +103,45 @@ def select(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool,
             those that name services or files.
 
     Raises:
-        OptionError: An item is not a dictionary, or is invalid.
+        OptionError: An item is invalid.
     """
-    try:
+    with _name_variable_in_errors():
         if module == "key_certificate":
-            return list(map(dict, issuers.list_certificate_items(normalize(keys), issuer)))
-        typed.require_keys(keys)
+            require_valid(keys)
+            return issuers.list_certificate_items(keys, issuer)
         try:
             return _select_items(keys, module, issuer, notifies, warn)
         except OptionError as error:
             raise OptionError(_add_other_mistakes(str(error), keys)) from None
-    except OptionError as error:
-        raise OptionError(f"keyops_keys: {error}") from None
 
 
-def normalize(keys: Sequence[Any]) -> list[DeclaredKey]:
-    """Return the keys in the long form and the standard spelling.
+def require_valid(keys: Sequence[Declaration]) -> None:
+    """Raise OptionError if an item is invalid. The message names each invalid item, as that of ``select`` does.
 
     An unknown option alone is accepted, because the role rotate adds options that users cannot declare.
-
-    Raises:
-        OptionError: An item is invalid. The message names each invalid item, as that of ``select`` does.
     """
-    typed.require_keys(keys)
     try:
-        return [_normalize_item(item) for item in keys]
+        for item in keys:
+            _check_values(item)
     except OptionError as error:
         raise OptionError(_add_other_mistakes(str(error), keys)) from None
 
 
-def _add_other_mistakes(message: str, keys: Sequence[DeclaredKey]) -> str:
+@contextmanager
+def _name_variable_in_errors() -> Iterator[None]:
+    try:
+        yield
+    except OptionError as error:
+        raise OptionError(f"keyops_keys: {error}") from None
+
+
+def _add_other_mistakes(message: str, keys: Sequence[Declaration]) -> str:
     """Return the message together with the first mistake of each item, so that one run shows what to correct."""
     found = []
     for item in keys:
         try:
-            _check_option_names(item)
-            _normalize_item(item)
+            _check_option_names(item.written)
+            _check_values(item)
         except OptionError as error:
             found.append(str(error))
     if message not in found:
@@ -140,7 +152,9 @@ def _add_other_mistakes(message: str, keys: Sequence[DeclaredKey]) -> str:
     return "; ".join(mistakes[:_MAX_REPORTED_ITEMS]) + more
 
 
-def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies: bool, warn: Warn) -> list[ModuleItem]:
+def _select_items(
+    keys: Sequence[Declaration], module: str, issuer: object, notifies: bool, warn: Warn
+) -> list[ModuleItem]:
     """Check the option names of the user's keys, and return the keys that apply to a module, in its format.
 
     Args:
@@ -149,14 +163,14 @@ def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies
             those that name services or files.
     """
     for item in keys:
-        _check_option_names(item)
+        _check_option_names(item.written)
     if module == "key_services" and not notifies:
-        keys = [item for item in keys if _SERVICE_OPTIONS.intersection(item)]
+        keys = [item for item in keys if _SERVICE_OPTIONS.intersection(item.written)]
 
     consumed = key_schema.list_consumed_options(module)
     selected = []
-    for raw_item in keys:
-        item = _normalize_item(raw_item)
+    for item in keys:
+        _check_values(item)
         if module == "csr":
             _warn_of_misplaced_options(item, issuer, warn)
         if _applies_to_module(item, module, warn):
@@ -164,7 +178,7 @@ def _select_items(keys: list[DeclaredKey], module: str, issuer: object, notifies
     return selected
 
 
-def _check_option_names(item: DeclaredKey) -> None:
+def _check_option_names(item: Mapping[str, Any]) -> None:
     """Raise OptionError if an item lacks ``key``, or if it or its ``request`` or ``verify`` has an unknown option."""
     request = item.get("request", {})
     if not isinstance(request, Mapping):
@@ -180,7 +194,7 @@ def _check_option_names(item: DeclaredKey) -> None:
         _refuse_unknown_options(item, set(verify), set(get_suboptions("key_services")["verify"]["options"]), "verify: ")
 
 
-def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str], prefix: str) -> None:
+def _refuse_unknown_options(item: Mapping[str, Any], names: set[str], known: set[str], prefix: str) -> None:
     """Raise OptionError if any of a key's option names is not in ``known``; ``prefix`` names the parent option."""
     unknown = sorted(format_option_name(name) for name in names - known)
     if unknown:
@@ -196,18 +210,18 @@ def _refuse_unknown_options(item: DeclaredKey, names: set[str], known: set[str],
         raise OptionError(f"{label}: {prefix}unsupported option {', '.join(unknown)}{hint}")
 
 
-def _has_path_for_key(item: DeclaredKey) -> bool:
+def _has_path_for_key(item: Mapping[str, Any]) -> bool:
     """Return whether an item names its key file as community.crypto does. Here, ``path`` is that of a CSR."""
     return "path" in item and "key" not in item and "key" not in item.get("request", {})
 
 
-def _warn_of_misplaced_options(item: DeclaredKey, default_issuer: object, warn: Warn) -> None:
+def _warn_of_misplaced_options(item: Declaration, default_issuer: object, warn: Warn) -> None:
     """Warn of options that released plays may put on the wrong side of ``request``, where they lose their effect."""
-    if item.get("state", "present") == "absent":
+    if item.is_absent:
         return
-    options: Mapping[str, object] = item
-    request = item.get("request", {})
-    prefix = f"keyops_keys: {item.get('key')}:"
+    options: Mapping[str, object] = item.options
+    request = item.request
+    prefix = f"keyops_keys: {item.key}:"
 
     for name in _KEY_OPTIONS_OF_CSR:
         if name in request and request[name] != options.get(name):
@@ -216,20 +230,19 @@ def _warn_of_misplaced_options(item: DeclaredKey, default_issuer: object, warn: 
     for name in options:
         if key_schema.OPTIONS[name].consumers != ["csr"]:
             continue
-        if "request" not in item:
+        if not item.has_request:
             warn(f"{prefix} {name} is ignored, because there is no request; move it into request, and set request.path")
-        elif name in _options.SIGNING_CSR_CONTENT and name not in request and item.get("issuer", default_issuer):
+        elif name in _options.SIGNING_CSR_CONTENT and name not in request and item.choose_issuer(default_issuer):
             warn(f"{prefix} the issuer does not see {name}, and will refuse the CSR; move it into request")
 
 
-def list_without_request(keys: Sequence[Any], default_issuer: object) -> list[str]:
+def list_without_request(keys: Sequence[Declaration], default_issuer: object) -> list[str]:
     """Return the keys that have names and an issuer, but get no certificate because they have no ``request``."""
     locations = []
-    for item in map(_normalize_item, keys):
-        has_names = bool(item.get("subject") or item.get("subject_alt_name"))
-        is_present = item.get("state", "present") == "present"
-        if has_names and is_present and "request" not in item and item.get("issuer", default_issuer):
-            locations.append(str(item.get("key")))
+    for item in keys:
+        has_names = bool(item.options.get("subject") or item.options.get("subject_alt_name"))
+        if has_names and item.is_present and not item.has_request and item.choose_issuer(default_issuer):
+            locations.append(item.key)
     return locations
 
 
@@ -238,52 +251,43 @@ def get_suboptions(module: str) -> ArgumentSpec:
     return _MODULES[module]["keys"]["options"]
 
 
-def _normalize_item(item: DeclaredKey) -> DeclaredKey:
-    """Return a key of the user's list in the long form and the standard spelling. An OptionError names the key."""
+def _check_values(item: Declaration) -> None:
+    """Raise an OptionError that names the key if an item cannot be parsed, or does not suit an age identity."""
     try:
-        normalized = typed.normalize_declared_key(item)
-        age_options.check(normalized)
-        return normalized
+        item.require_parsed()
+        age_options.check(item.options)
     except OptionError as error:
-        raise OptionError(f"{item.get('key')}: {error}") from error
+        raise OptionError(f"{item.key}: {error}") from error
 
 
-def _applies_to_module(item: DeclaredKey, module: str, warn: Warn) -> bool:
+def _applies_to_module(item: Declaration, module: str, warn: Warn) -> bool:
     """Return whether a key from the user's list is passed to this Ansible module.
 
     For example, the module csr gets only keys with CSR settings, and only private_key gets keys that are to be absent.
     """
-    if item.get("state", "present") == "absent":
+    if item.is_absent:
         return module == "private_key"
     if module == "key_archive":
         _require_usage(item, warn)
-        return typed.is_archived(item)
+        return item.is_archived
     if module == "csr":
-        return "request" in item
+        return item.has_request
     return True
 
 
-def _parse_location(item: DeclaredKey) -> KeyLocation:
-    """Return the location of a key in the user's list. The modules report a missing one."""
-    return KeyLocation.parse(str(item.get("key", "")))
-
-
-def _require_usage(item: DeclaredKey, warn: Warn) -> None:
+def _require_usage(item: Declaration, warn: Warn) -> None:
     """Raise OptionError if a key's option ``usage`` (its purpose, such as signing) is empty; warn if it is missing.
 
     Without this check, such a key would silently be left out of the archive. It is skipped if archiving is turned off.
     """
-    if item.get("usage") or item.get("archive") == "never":
+    if item.usage or item.declines_archive:
         return
-    if "usage" in item:
-        raise OptionError(f"{item.get('key')}: usage is empty; give one of {', '.join(_options.USAGES)}")
-    warn(
-        f"keyops_keys: {item.get('key')}: usage is missing, so the key is not archived; "
-        "set its usage, or archive: false"
-    )
+    if "usage" in item.options:
+        raise OptionError(f"{item.key}: usage is empty; give one of {', '.join(_options.USAGES)}")
+    warn(f"keyops_keys: {item.key}: usage is missing, so the key is not archived; set its usage, or archive: false")
 
 
-def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], default_issuer: object) -> ModuleItem:
+def _build_module_item(item: Declaration, module: str, consumed: set[str], default_issuer: object) -> ModuleItem:
     """Convert a key from the user's list into an item of one module's option ``keys``.
 
     Args:
@@ -291,11 +295,11 @@ def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], defau
         default_issuer: The certificate issuer for a key that names none.
     """
     issuer = issuers.get_issuer(item, default_issuer)
+    declared = item.options.copy()
     if issuer is not None:
-        item = item.copy()
-        item["certificate"] = issuers.get_certificate_path(item)
+        declared["certificate"] = item.choose_certificate_path()
 
-    options = {name: value for name, value in item.items() if name in consumed}
+    options = {name: value for name, value in declared.items() if name in consumed}
     # These three have another form in each module, or only select the item.
     for name in ("archive", "issuer", "request"):
         options.pop(name, None)
@@ -304,10 +308,10 @@ def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], defau
         options.update(_derive_csr_options(item))
     elif module == "private_key":
         options.update(_derive_generation_options(item))
-        if is_ca(item, issuer) and "place" not in item:  # a successor has certified nothing yet
+        if is_ca(item, issuer) and "place" not in item.options:  # a successor has certified nothing yet
             options["certificate_authority"] = True
-    elif module == "key_services" and "path" in item.get("request", {}):
-        options["request"] = item["request"]["path"]
+    elif module == "key_services" and "path" in item.request:
+        options["request"] = item.request["path"]
     elif module == "key_rotation":
         options.update(_derive_rotation_options(item))
         if issuer is not None:
@@ -315,51 +319,51 @@ def _build_module_item(item: DeclaredKey, module: str, consumed: set[str], defau
     return options
 
 
-def is_ca(item: DeclaredKey, issuer: Mapping[str, Any] | None) -> bool:
+def is_ca(item: Declaration, issuer: Mapping[str, Any] | None) -> bool:
     """Return whether an item is a CA whose missing key is lost: it has that purpose, or signs its own certificate.
 
     Released plays rely on a new key for any other missing key file.
     """
     is_self_signed = issuer is not None and _options.SELF_SIGNED in issuer
-    return item.get("usage") == "certificate_signing" and (bool(item.get("purpose")) or is_self_signed)
+    return item.usage == "certificate_signing" and (item.has_purpose or is_self_signed)
 
 
-def _derive_csr_options(item: DeclaredKey) -> ModuleItem:
+def _derive_csr_options(item: Declaration) -> ModuleItem:
     """Return a key's CSR settings (its option ``request``); raise OptionError if they lack names or a path."""
-    try:
-        short_form.require_names(item)
-    except OptionError as error:
-        raise OptionError(f"{item.get('key')}: {error}") from error
-    if not item["request"].get("path"):
-        raise OptionError(f"{item.get('key')}: request: path is missing; set it, or the key's option certificate")
-    return item["request"]
+    if item.has_purpose and not item.request.get("subject") and not item.request.get("subject_alt_name"):
+        raise OptionError(
+            f"{item.key}: names: it is missing or empty; list the names for the certificate, or set request.subject"
+        )
+    if not item.request.get("path"):
+        raise OptionError(f"{item.key}: request: path is missing; set it, or the key's option certificate")
+    return dict(item.request)
 
 
-def _derive_generation_options(item: DeclaredKey) -> ModuleItem:
+def _derive_generation_options(item: Declaration) -> ModuleItem:
     """Return the key generation options (module private_key) that follow from a key's CSR and archiving settings."""
     options: ModuleItem = {}
-    request = item.get("request", {})
+    request = item.request
 
     # The CSR of a key that may be destroyed is evidence of its usage.
-    may_destroy = item.get("state") == "absent" or item.get("regenerate", "fail") not in ("never", "fail")
+    may_destroy = item.is_absent or item.options.get("regenerate", "fail") not in ("never", "fail")
     if may_destroy and request.get("path"):
-        options["certificates"] = [*item.get("certificates", ()), request["path"]]
+        options["certificates"] = [*item.options.get("certificates", ()), request["path"]]
 
     # Such a store decides at generation whether a nonsigning key can be archived, and signs the key's CSR only then.
-    if _parse_location(item).capabilities.enforces_key_attributes and item.get("usage") in NONSIGNING:
-        if "archive" in item:
-            options["archive"] = item["archive"]
-        if "request" in item:
+    if item.location.capabilities.enforces_key_attributes and item.usage in NONSIGNING:
+        if "archive" in item.options:
+            options["archive"] = item.options["archive"]
+        if item.has_request:
             options["request"] = {name: value for name, value in request.items() if name in _options.CSR_CONTENT}
     return options
 
 
-def _derive_rotation_options(item: DeclaredKey) -> ModuleItem:
+def _derive_rotation_options(item: Declaration) -> ModuleItem:
     """Return the options for the module key_rotation whose form or default differs in ``keyops_keys``."""
-    options: ModuleItem = {"archive": item.get("archive") != "never"}
-    if item.get("destroy_unarchived") and not item.get("old_keys"):
+    options: ModuleItem = {"archive": not item.declines_archive}
+    if item.options.get("destroy_unarchived") and not item.options.get("old_keys"):
         # It may have been set for state: absent or regenerate, which is no consent to the loss of old keys.
         options["old_keys"] = "auto"
-    if "path" in item.get("request", {}):
-        options["request"] = item["request"]["path"]
+    if "path" in item.request:
+        options["request"] = item.request["path"]
     return options

@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_successor_name,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 #: The options that a successor does not inherit.
 _NOT_INHERITED = ("regenerate", "certificate", "certificates", "certificate_on_token")
@@ -31,14 +32,15 @@ _INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")
 _PROTECTING = ("passphrase", "pin", "mode", "owner", "group", "extractable", "unwrap", "certificate_on_token")
 
 
-def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:
+def build_successor_item(declared: Declaration, row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:
     """Return the inventory entry for the new key of a rotation, with its own key, CSR and certificate paths.
 
     Args:
-        item: The inventory entry of the current key, whose other options are copied.
+        declared: The declaration of the current key, whose other options are copied.
         row: The current key's result from the module key_rotation_info.
         certificate: The path of the current key's certificate, if it has one.
     """
+    item = declared.to_item()
     successor = {name: value for name, value in item.items() if name not in _NOT_INHERITED}
     location = KeyLocation.of_item(item)
     successor.update(key=row["next"], place=location.text, algorithm=item.get("algorithm", row.get("algorithm")))
@@ -46,12 +48,12 @@ def build_successor_item(item: Mapping[str, Any], row: Mapping[str, Any], certif
     files = RotationPaths(
         key=item["key"],
         certificate=certificate,
-        request=item.get("request", {}).get("path"),
+        request=declared.request.get("path"),
         rotation_dir=item.get("rotation_dir"),
     )
-    if "request" in item:
+    if declared.has_request:
         successor["request"] = {**item["request"], "path": build_successor_name(build_base_path(files, "request"))}
-    if location.capabilities.enforces_key_attributes and item.get("usage") not in NONSIGNING:
+    if location.capabilities.enforces_key_attributes and declared.usage not in NONSIGNING:
         successor["sealed"] = False  # it gets its label later
     if item.get("shared_hsm"):
         successor["lost"] = "replace"  # another host may have discarded the one that this host has archived
@@ -158,8 +160,9 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
     return [*paths, *item.get("certificates", ())]
 
 
-def build_waiting_item(item: Mapping[str, Any], row: Mapping[str, Any], issuer: object) -> dict[str, Any]:
+def build_waiting_item(declared: Declaration, row: Mapping[str, Any], issuer: object) -> dict[str, Any]:
     """Return the item of the key, successor or staged key whose CSR a waiting row of key_certificate describes."""
+    item = declared.to_item()
     if "names" in row:
         item = unknown_names.fill(item, row["names"])
     waiting = dict(item)

@@ -11,41 +11,41 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form, typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 
 def list_required(
-    keys: list[dict[str, Any]], policy: object, recovery_groups: Sequence[object] | None
-) -> list[dict[str, Any]]:
+    keys: Sequence[Declaration], policy: object, recovery_groups: Sequence[object] | None
+) -> list[Declaration]:
     """Return the present keys that must be archived; with ``recovery_groups``, only those that would not be.
 
     With ``recovery_groups``, an invalid item is left out. That is safe because every task that generates keys refuses
     the item, with the same error as without a policy.
 
     Raises:
-        OptionError, PolicyError: The list, the policy or, without ``recovery_groups``, an item is invalid.
+        OptionError, PolicyError: The policy or, without ``recovery_groups``, an item is invalid.
     """
     # Not at the top: the policy code would add about 50 ms to every run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
     rules = policy_loading.load_policy(policy).rules
     required = {usage for usage, named in rules.items() if usage and _requires_archiving(named)}
-    typed.require_keys(keys)
     if recovery_groups is not None:
         keys = [item for item in keys if _is_valid(item)]
+    declared_keys.require_valid(keys)
 
     selected = []
-    for item, key in zip(keys, declared_keys.normalize(keys)):
-        if key.get("usage") not in required or key.get("state", "present") != "present":
+    for item in keys:
+        if item.usage not in required or not item.is_present:
             continue
-        if not (recovery_groups and typed.is_archived(key)):
-            selected.append(dict(short_form.expand(item)))
+        if not (recovery_groups and item.is_archived):
+            selected.append(item)
     return selected
 
 
-def _is_valid(item: Mapping[str, Any]) -> bool:
+def _is_valid(item: Declaration) -> bool:
     try:
-        declared_keys.normalize([item])
+        declared_keys.require_valid([item])
     except OptionError:
         return False
     return True

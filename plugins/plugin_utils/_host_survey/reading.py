@@ -25,12 +25,11 @@ import functools
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmUnavailable,
-    OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
@@ -53,8 +52,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedValidity,
     UnreadableKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import revoked_cas
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.
@@ -65,8 +64,6 @@ _USAGE_NOT_EXAMINED = "the search did not examine its usage"
 _MAX_FAILURE_LENGTH = 300
 #: The highest event number that a receipt may contain.
 _MAX_EVENT_NUMBER = 2**53
-#: The item of every key that is not in ``keyops_keys``. Nearly all keys share it.
-_UNDECLARED: DeclaredKey = {}
 _PUBLIC_KEY_PEM = "-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n"
 
 
@@ -79,10 +76,10 @@ class _KeptFile(NamedTuple):
     key: str | None
 
 
-def read_host(name: str, result: Any, declared: Any = None) -> HostSurvey:
+def read_host(name: str, result: Any, declared: Sequence[Declaration] = ()) -> HostSurvey:
     """Return a host's survey from its result of private_key_info, which may be None or a failure.
 
-    ``declared`` is the host's unvalidated ``keyops_keys``, whose items are attached to their keys.
+    ``declared`` has the host's items, which are attached to their keys.
     """
     problem = explain_failure(result)
     if problem:
@@ -116,7 +113,7 @@ def explain_failure(result: Any) -> str | None:
     return None
 
 
-def _read_answer(name: str, result: Mapping[str, Any], declared: Any) -> HostSurvey:
+def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declaration]) -> HostSurvey:
     """Parse a host's successful result of the module private_key_info, skipping and counting malformed entries.
 
     ``declared`` is the inventory's list of private keys for the host.
@@ -135,12 +132,8 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Any) -> HostSur
     for certificate in certificates:
         certificates_by_key.setdefault(certificate.key_id, []).append(certificate)
 
-    declared_by_path = {}
-    for item in host_rows.read_dicts(declared):
-        if item.get("key"):
-            path = host_rows.read_text(item.get("key")) or ""
-            declared_by_path[path] = _read_declared_key(item)
-    shared_paths = [path for path, item in declared_by_path.items() if item.get("shared_hsm")]
+    declared_by_path = {host_rows.read_text(item.key) or "": item for item in declared if item.has_key}
+    shared_paths = [path for path, item in declared_by_path.items() if item.options.get("shared_hsm")]
 
     def read_location(row: protocol.Row) -> Location:
         """Parse an entry of the ``results`` of private_key_info."""
@@ -152,7 +145,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Any) -> HostSur
         kept_file = kept.get((key.path, key.key_id)) or _find_shared_predecessor(key, shared_paths)
         if kept_file is None or kept_file.kind == protocol.PUBLIC_FILE or key.declared:
             return key
-        item = _resolve_numeric_owner(declared_by_path.get(kept_file.key or "", _UNDECLARED), row)
+        item = _resolve_numeric_owner(declared_by_path.get(kept_file.key or "", declarations.UNDECLARED), row)
         shared_options = _select_shared_options(item, key)
         return replace(key, kept_as=kept_file.kind, belongs_to=kept_file.key, declared=shared_options)
 
@@ -221,7 +214,7 @@ def _mark_kept_certificate(
     return replace(certificate, kept_paths=tuple(kept_paths))
 
 
-def _select_shared_options(item: DeclaredKey, key: ObservedKey) -> DeclaredKey:
+def _select_shared_options(item: Declaration, key: ObservedKey) -> Declaration:
     """Return the options of an item that also apply to ``key``, its successor or predecessor.
 
     The item's usage and owner may have changed since that key was generated, so they never contradict it.
@@ -229,13 +222,13 @@ def _select_shared_options(item: DeclaredKey, key: ObservedKey) -> DeclaredKey:
     names = ["key", "mode", "archive"]
     # Key attributes do not distinguish the signing usages, so the host reports each of them as signature.
     has_attributes = KeyLocation.parse(key.path).capabilities.enforces_key_attributes
-    is_any_signing_key = has_attributes and key.usage == "signature" and str(item.get("usage")) in SIGNING
+    is_any_signing_key = has_attributes and key.usage == "signature" and str(item.usage) in SIGNING
     if is_any_signing_key or (key.usage is None and key.receipt is None):
         names.append("usage")
-    if str(item.get("owner")) == key.owner:
+    if str(item.options.get("owner")) == key.owner:
         names.append("owner")
-    options = {name: value for name, value in item.items() if name in names}
-    return cast(DeclaredKey, options)
+    options = {name: value for name, value in item.options.items() if name in names}
+    return item.derive(options)
 
 
 def _read_installed_certificate(row: protocol.InstalledCertificateRow) -> tuple[str, ObservedValidity]:
@@ -316,7 +309,7 @@ def _read_key(
     host: str,
     row: protocol.Row,
     certificates_by_key: Mapping[str, list[ObservedCertificate]],
-    declared_by_path: Mapping[str, DeclaredKey],
+    declared_by_path: Mapping[str, Declaration],
     installed_by_path: Mapping[str, ObservedValidity],
 ) -> IdentifiedKey | UnreadableKey:
     """Parse a host's report on one private key, and attach its certificates and its settings from the inventory."""
@@ -369,7 +362,7 @@ def _read_key(
         receipt=receipt,
         refusal=_read_error_message(row.get("refusal")),
         error=_read_error_message(row.get("error")),
-        declared=_resolve_numeric_owner(declared_by_path.get(path, _UNDECLARED), row),
+        declared=_resolve_numeric_owner(declared_by_path.get(path, declarations.UNDECLARED), row),
         path=path,
         allows_everything=_allows_everything(row.get("token")),
         has_hard_links=row.get("hard_links") not in (None, 1),
@@ -411,28 +404,19 @@ def _allows_everything(token: object) -> bool:
     return isinstance(attributes, Mapping) and token_facts.allows_everything(attributes)
 
 
-def _read_declared_key(item: Mapping[str, Any]) -> DeclaredKey:
-    """Return a private key's inventory settings in their canonical spelling, or unchanged if they are invalid."""
-    try:
-        return typed.normalize_declared_key(item)
-    except OptionError:
-        # The roles reject such an item. Here it must not stop the audit of all hosts, so it is used unconverted.
-        return cast(DeclaredKey, dict(item))
-
-
-def _resolve_numeric_owner(item: DeclaredKey, row: protocol.Row) -> DeclaredKey:
+def _resolve_numeric_owner(item: Declaration, row: protocol.Row) -> Declaration:
     """Return a key's inventory settings with a numeric ``owner`` or ``group`` replaced by its name.
 
     A number is replaced only if it is the key file's actual UID or GID in the host's report (``row``).
     """
     names: dict[str, str | None] = {}
-    if "owner" in item and str(item["owner"]) == str(row.get("uid")):
+    if "owner" in item.written and str(item.options["owner"]) == str(row.get("uid")):
         names["owner"] = host_rows.read_text(row.get("owner"))
-    if "group" in item and str(item["group"]) == str(row.get("gid")):
+    if "group" in item.written and str(item.options["group"]) == str(row.get("gid")):
         names["group"] = host_rows.read_text(row.get("group"))
     if not names:
         return item
-    return cast(DeclaredKey, {**item, **names})
+    return item.derive({**item.options, **names})
 
 
 def _merge_certificates(

@@ -25,7 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_successor_name,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Chain
 
 _MAX_ERROR_LENGTH = 1000
@@ -117,7 +118,7 @@ class ObservedKey:
         ssh_uses: The SSH files that contain its public key.
         refusal: The reason why the key cannot be archived, or None.
         error: The reason why the key could not be read, or None.
-        declared: The key's item in ``keyops_keys``, or an empty dictionary. A successor or predecessor has only the
+        declared: The key's item in ``keyops_keys``, or ``UNDECLARED``. A successor or predecessor has only the
             options that it shares with the key in use.
         path: The key reference as the host knows it, without the key's number in its file.
         allows_everything: Whether its token lets it both sign and decrypt. This does not show that it has signed.
@@ -149,7 +150,7 @@ class ObservedKey:
     receipt: ObservedReceipt | None = None
     refusal: str | None = None
     error: str | None = None
-    declared: DeclaredKey = field(default_factory=DeclaredKey, repr=False)
+    declared: Declaration = declarations.UNDECLARED
     path: str = ""
     allows_everything: bool = False
     has_hard_links: bool = False

@@ -10,7 +10,7 @@ the item's predecessors or its successor.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.remov
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.retiring_keys import KeyToRemove
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import UNDECLARED, Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -34,12 +34,15 @@ class Division:
     kept: list[KeyToRemove]
 
 
-def divide(vault: Vault, keys: Sequence[KeyToRemove], declared: object, is_issuer: Callable[[str], bool]) -> Division:
-    """Set the CAs' keys apart for which there is no reason. ``declared`` is the host's unvalidated ``keyops_keys``."""
-    written = [item for item in declared if isinstance(item, Mapping)] if isinstance(declared, list) else []
-    items = {str(item.get("key")): item for item in short_form.expand_valid(written)}
-    ca_ids = {str(item.key.key_id) for item in keys if _is_ca(item, items.get(item.declared.path, {}), is_issuer)}
-    named_ids = {item.key.key_id for item in keys if _is_named(item, items.get(item.key.path, {}))}
+def divide(
+    vault: Vault, keys: Sequence[KeyToRemove], declared: Sequence[Declaration], is_issuer: Callable[[str], bool]
+) -> Division:
+    """Set the CAs' keys apart for which there is no reason. ``declared`` has the host's items."""
+    items = {item.key: item for item in declared}
+    ca_ids = {
+        str(item.key.key_id) for item in keys if _is_ca(item, items.get(item.declared.path, UNDECLARED), is_issuer)
+    }
+    named_ids = {item.key.key_id for item in keys if _is_named(item, items.get(item.key.path, UNDECLARED))}
     banned = standing.find_banned(vault, ca_ids)
 
     division = Division([], [])
@@ -72,12 +75,12 @@ def explain_kept(item: KeyToRemove) -> str:
     )
 
 
-def _is_ca(item: KeyToRemove, options: Mapping[str, object], is_issuer: Callable[[str], bool]) -> bool:
+def _is_ca(item: KeyToRemove, declared: Declaration, is_issuer: Callable[[str], bool]) -> bool:
     """Return whether a key's usage, its certificate or an issuer shows that it is a CA's, and it is not archived."""
     key = item.key
     if key.receipt:
         return False
-    if ca_evidence.USAGE in (key.usage, options.get("usage")):
+    if ca_evidence.USAGE in (key.usage, declared.usage):
         return True
     for certificate in key.certificates:
         if ca_evidence.is_ca_certificate(certificate.ca, certificate.key_usage, certificate.extended_key_usage):
@@ -85,6 +88,6 @@ def _is_ca(item: KeyToRemove, options: Mapping[str, object], is_issuer: Callable
     return is_issuer(key.path) or is_issuer(item.declared.path)
 
 
-def _is_named(item: KeyToRemove, options: Mapping[str, object]) -> bool:
-    """Return whether the key's own item, which has these options, asks for its destruction."""
-    return (item.is_waived and item.key.path == item.declared.path) or options.get("state") == "absent"
+def _is_named(item: KeyToRemove, declared: Declaration) -> bool:
+    """Return whether the key's own item, ``declared``, asks for its destruction."""
+    return (item.is_waived and item.key.path == item.declared.path) or declared.is_absent

@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     reject_unknown,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
@@ -77,13 +78,9 @@ class KeyToRemove:
         return {"key": self.declared.path, "old": [old]}
 
 
-def list_items_that_keep(declared: object) -> set[str]:
-    """Return the locations of the items with ``old_keys: keep`` in a host's unvalidated ``keyops_keys``."""
-    locations = set()
-    for item in declared if isinstance(declared, list) else ():
-        if isinstance(item, Mapping) and item.get("old_keys") == "keep":
-            locations.add(str(item.get("key")))
-    return locations
+def list_items_that_keep(declared: Sequence[Declaration]) -> set[str]:
+    """Return the locations of the items with ``old_keys: keep``."""
+    return {item.key for item in declared if item.options.get("old_keys") == "keep"}
 
 
 @dataclass

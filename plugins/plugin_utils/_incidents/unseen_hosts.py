@@ -12,22 +12,22 @@ vault do not count, because this one never learns their keys.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _MAX_NAMED_HOSTS = 10
 
-#: Returns the unvalidated value of ``keyops_keys`` for a host of the inventory, or None if it cannot be evaluated.
-ReadDeclared = Callable[[str], object]
+#: Returns the items of ``keyops_keys`` for a host of the inventory, or None if it cannot be evaluated.
+ReadDeclared = Callable[[str], Sequence[Declaration] | None]
 
 
 def require_none(
@@ -62,15 +62,11 @@ def require_none(
     )
 
 
-def _list_certified_names(declared: object) -> Iterator[str]:
+def _list_certified_names(declared: Sequence[Declaration]) -> Iterator[str]:
     """Yield the shortened file name of each item of ``keyops_keys`` that has or requests a certificate."""
-    if not isinstance(declared, list):
-        return
-    for item in short_form.expand_valid(declared):
-        if not isinstance(item, Mapping) or item.get("state") == "absent":
-            continue
-        if item.get("key") and (item.get("certificate") or item.get("request")):
-            yield _shorten(str(item["key"]))
+    for item in declared:
+        if item.has_key and not item.is_absent and (item.certificate or item.options.get("request")):
+            yield _shorten(item.key)
 
 
 def _shorten(location: str) -> str:

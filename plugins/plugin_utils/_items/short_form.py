@@ -4,16 +4,15 @@
 
 """Expand the short form of an item of ``keyops_keys`` (``purpose``, ``names``, no ``request.path``) to the long form.
 
-- ``expand`` is the only code that knows what a purpose means. Every reader of ``keyops_keys`` calls it first, most of
-  them through ``typed.normalize_declared_key``.
+- ``expand`` is the only code that knows what a purpose means. Only declarations.py calls it.
 - An explicit option wins, unless it contradicts the purpose.
 - Expanding an expanded item changes nothing. It keeps ``purpose``, as a list.
-- Only a CSR needs ``names``, so an item without them is expanded too; see ``require_names``.
+- Only a CSR needs ``names``, so an item without them is expanded too.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -69,24 +68,6 @@ def expand(item: Mapping[str, Any]) -> DeclaredKey:
     if "purpose" in item and item.get("key") and not item.get("certificate") and not _is_absent(item):
         expanded["certificate"] = _choose_certificate_path(expanded)
     return cast(DeclaredKey, expanded)
-
-
-def expand_valid(keys: Iterable[Any]) -> list[Any]:
-    """Expand a list, for a reader that validates nothing. An invalid item is kept for its modules to refuse."""
-    expanded = []
-    for item in keys:
-        try:
-            expanded.append(expand(item) if isinstance(item, Mapping) else item)
-        except OptionError:
-            expanded.append(item)
-    return expanded
-
-
-def require_names(item: DeclaredKey) -> None:
-    """Raise OptionError if an expanded item has a purpose, but nothing that its certificate could name."""
-    request = item.get("request", {})
-    if "purpose" in item and not request.get("subject") and not request.get("subject_alt_name"):
-        raise OptionError("names: it is missing or empty; list the names for the certificate, or set request.subject")
 
 
 def derive_certificate_path(csr_path: str, key: object) -> str:

@@ -14,30 +14,21 @@ typed_values.py parses the single values.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 
 # Every action and filter that reads keys imports this file, and so knows the kinds of all registered stores.
 # pylint: disable-next=unused-import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry  # noqa: F401
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form, typed_values
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed_values
 
 #: The maximum number of errors in one message.
 _MAX_REPORTED_ERRORS = 5
-#: The options of an item of ``keyops_keys`` that decide which modules receive it.
-_SELECTING_OPTIONS = {
-    "usage": {"type": "str", "choices": _options.USAGES},
-    "algorithm": {"type": "str", "choices": _options.ALGORITHMS},
-    "state": _options.NEW_KEYS["keys"]["options"]["state"],
-    "archive": _options.KEY_ON_TOKEN["archive"],
-}
 
 
 @dataclass(frozen=True)
@@ -64,35 +55,6 @@ def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any]
         more = f"; and {len(mistakes) - _MAX_REPORTED_ERRORS} more" if len(mistakes) > _MAX_REPORTED_ERRORS else ""
         raise OptionError("; ".join(mistakes[:_MAX_REPORTED_ERRORS]) + more)
     return options, list(dict.fromkeys(problems.warnings))
-
-
-def require_keys(keys: object) -> None:
-    """Raise OptionError unless the value is a list of dictionaries, each meant to hold one private key's options."""
-    if not isinstance(keys, Sequence) or isinstance(keys, str) or not all(isinstance(item, Mapping) for item in keys):
-        raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
-
-
-def normalize_declared_key(item: Mapping[str, Any]) -> DeclaredKey:
-    """Return an item in the long form, with ``usage``, ``algorithm``, ``state`` and ``archive`` spelled canonically.
-
-    Raises:
-        OptionError: One of them is ambiguous or invalid, or the item cannot be expanded (short_form.py).
-    """
-    selectors = {name: item[name] for name in _SELECTING_OPTIONS if name in item}
-    normalized, _warnings = read(_SELECTING_OPTIONS, selectors)
-    return short_form.expand({**item, **normalized})
-
-
-def is_archived(item: DeclaredKey) -> bool:
-    """Return whether a private key's inventory settings require it to be archived for later recovery.
-
-    They do for an encryption key with ``state: present``, unless ``archive`` is ``never``.
-    """
-    return (
-        item.get("usage") in usage_attribute.NONSIGNING
-        and item.get("state", "present") == "present"
-        and item.get("archive") != "never"
-    )
 
 
 def _read_suboptions(

@@ -27,9 +27,9 @@ def read(item: Mapping[str, Any]) -> dict[str, Any]:
     return {name: options[name] for name in OPTIONS if name in options}
 
 
-def are_in(item: object) -> bool:
-    """Return whether an unvalidated item has unknown names."""
-    return isinstance(item, Mapping) and UNKNOWN in read(item).values()
+def are_in(item: Mapping[str, Any]) -> bool:
+    """Return whether an item has unknown names."""
+    return UNKNOWN in read(item).values()
 
 
 def fill(item: Mapping[str, Any], names: Names) -> dict[str, Any]:

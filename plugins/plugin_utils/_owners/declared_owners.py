@@ -8,14 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SIGNING_CSR_CONTENT, USAGES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
@@ -50,32 +49,29 @@ class OwnedItem:
     is_absent: bool = False
 
 
-def read(host: str, items: Iterable[object], default_owner: object) -> list[OwnedItem]:
+def read(host: str, items: Iterable[Declaration], default_owner: object) -> list[OwnedItem]:
     """Return the owners of a host's items. Invalid options are ignored here; the modules that use them refuse them."""
     owned = []
-    for item in short_form.expand_valid(items):
-        if not isinstance(item, Mapping):
-            continue
-        owner = str(item.get("key_owner") or default_owner or host)
-        if str(item.get("state")).lower() == "absent":
-            owned.append(OwnedItem(host, str(item.get("key")), owner, is_absent=True))
+    for item in items:
+        owner = str(item.options.get("key_owner") or default_owner or host)
+        if item.is_absent:
+            owned.append(OwnedItem(host, item.key, owner, is_absent=True))
             continue
         names = _read_requested_names(item, has_owner=owner != host)
         people = set(names.list_people(owner))
         if owner != host:
             people.add(departures.normalize(owner))
-        is_certified = any(item.get(name) for name in _CERTIFICATE_OPTIONS)
-        has_services = any(item.get(name) for name in _SERVICE_OPTIONS)
-        location = str(item.get("key"))
-        owned.append(OwnedItem(host, location, owner, frozenset(people), is_certified, has_services, names.is_server))
+        options: Mapping[str, object] = item.options
+        is_certified = any(options.get(name) for name in _CERTIFICATE_OPTIONS)
+        has_services = any(options.get(name) for name in _SERVICE_OPTIONS)
+        owned.append(OwnedItem(host, item.key, owner, frozenset(people), is_certified, has_services, names.is_server))
     return owned
 
 
-def _read_requested_names(item: Mapping[str, Any], has_owner: bool) -> certified_names.CertifiedNames:
-    request = item.get("request")
-    if not isinstance(request, Mapping):
+def _read_requested_names(item: Declaration, has_owner: bool) -> certified_names.CertifiedNames:
+    if not item.has_request:
         return certified_names.CertifiedNames()
-    given = {name: value for name, value in {**item, **request}.items() if name in _CSR_SPEC}
+    given = {name: value for name, value in {**item.options, **item.request}.items() if name in _CSR_SPEC}
     if not has_owner and "@" not in str(given):  # most items concern no person, and need not be validated twice
         return certified_names.CertifiedNames()
     try:

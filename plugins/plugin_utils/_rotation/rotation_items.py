@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, cast
 
@@ -23,8 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import k
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys, derived_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.declared_keys import Warn
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form, typed, unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
@@ -46,12 +46,14 @@ class RotationItems:
     """The keys of one task.
 
     Attributes:
+        declared: All items, including those that are absent or that the option ``only`` excludes.
+        locations: Their key references.
         rotated: By key reference, the items of key_rotation for the keys that the task considers.
         served: By key reference, the items of key_services for those with services, copies or notify tasks.
         owned: The owners of the keys in ``rotated``.
     """
 
-    def __init__(self, params: Options, host: str, warn: Warn) -> None:
+    def __init__(self, params: Options, declared: Sequence[Declaration], host: str, warn: Warn) -> None:
         """Validate the declared keys, and select those that the option ``only`` leaves.
 
         Raises:
@@ -60,12 +62,13 @@ class RotationItems:
         self._params = params
         self._host = host
         self._warn = warn
-        keys: list[DeclaredKey] = short_form.expand_valid(params["keys"])
+        self.declared = declared
+        self.locations = [item.key for item in declared]
+        keys = declared
         if params["only"]:
-            locations = [str(item.get("key")) for item in keys]
-            selected = {spellings.choose(text, locations) for text in params["only"]}
+            selected = {spellings.choose(text, self.locations) for text in params["only"]}
             # An item without a key is kept to be refused, because later steps read the key of every item.
-            keys = [item for item in keys if "key" not in item or item["key"] in selected]
+            keys = [item for item in keys if not item.has_key or item.key in selected]
 
         rotated: list[key_rotation.KeyItem] = self._convert(keys, "key_rotation")
         served: list[key_services.KeyItem] = self._convert(keys, "key_services")
@@ -73,10 +76,10 @@ class RotationItems:
         self.served = {item["key"]: item for item in served}
         if len(self.rotated) != len(rotated):
             raise OptionError(f"keyops_keys: two items name the same key; {offer('name it once', 'correct')}")
-        self._declared = {item["key"]: item for item in keys if item.get("key") in self.rotated}
-        self.owned = declared_owners.read(host, self._declared.values(), params["key_owner"])
+        self._considered = {item.key: item for item in keys if item.key in self.rotated}
+        self.owned = declared_owners.read(host, self._considered.values(), params["key_owner"])
 
-    def _convert(self, keys: list[DeclaredKey], module: str, issuer: object = None) -> list[Any]:
+    def _convert(self, keys: Sequence[Declaration], module: str, issuer: object = None) -> list[Any]:
         """Return the validated option ``keys`` of a module for those of these declared keys that it applies to."""
         notifies = self._params["notify_tasks"] is not None
         selected = declared_keys.select(keys, module, issuer or self._params["issuer"], notifies, self._warn)
@@ -105,7 +108,7 @@ class RotationItems:
     def archive_settings(self) -> ArchiveSettings:
         """The validated options of key_archive other than ``keys``; reading them raises OptionError."""
         spec = {**_options.RECOVERY_GROUPS, **_options.ARCHIVED_KEYS}
-        other_keys = key_locations.list_locations(self._params["keys"])
+        other_keys = key_locations.list_locations(self.declared)
         given = {**self.given_archive_settings, "keys": [], "other_keys": other_keys}
         settings, warnings = validation.read(spec, given)
         for warning in warnings:
@@ -121,41 +124,40 @@ class RotationItems:
 
     def get_issuer(self, key: str) -> dict[str, Any] | None:
         """Return the issuer of a key's successor, if it has one."""
-        return issuers.get_issuer(self._declared[key], self._params["issuer"])
+        return issuers.get_issuer(self._considered[key], self._params["issuer"])
 
     def has_unknown_names(self, key: str) -> bool:
         """Return whether a key's names depend on facts that were not gathered."""
-        return unknown_names.are_in(self._declared[key])
+        return self._considered[key].has_unknown_names
 
     def fill_names(self, key: str, names: unknown_names.Names) -> None:
         """Use these names for a key's CSRs, in place of those that depend on facts."""
-        self._declared[key] = cast(DeclaredKey, unknown_names.fill(self._declared[key], names))
+        self._considered[key] = self._considered[key].fill_names(names)
 
     def can_renew(self, key: str) -> bool:
         """Return whether a certificate can be obtained for the key itself."""
-        item = self._declared[key]
+        item = self._considered[key]
         has_path = bool(self.rotated[key]["certificate"])
-        return has_path and "request" in item and bool(item.get("issuer", self._renewal_issuer))
+        return has_path and item.has_request and bool(item.choose_issuer(self._renewal_issuer))
 
     def has_purpose(self, key: str) -> bool:
         """Return whether a key's item has the option ``purpose``."""
-        return bool(self._declared[key].get("purpose"))
+        return self._considered[key].has_purpose
 
     def is_ca(self, key: str) -> bool:
         """Return whether a key is a CA's that is never generated again unasked."""
-        return declared_keys.is_ca(typed.normalize_declared_key(self._declared[key]), self.get_issuer(key))
+        return declared_keys.is_ca(self._considered[key], self.get_issuer(key))
 
     def is_archived(self, key: str) -> bool:
         """Return whether a key and its successors are archived."""
-        item = typed.normalize_declared_key(self._declared[key])
-        return bool(self._params["recovery_groups"]) and typed.is_archived(item)
+        return bool(self._params["recovery_groups"]) and self._considered[key].is_archived
 
     def list_archive_items(self, algorithms: Mapping[str, str | None]) -> list[Any]:
         """Return the items of key_archive for the archived keys among these, each with the usage of its algorithm.
 
         ``algorithms`` has, by key reference, the algorithm of the existing key, which may not be the declared one.
         """
-        items = self._convert([self._declared[key] for key in algorithms if self.is_archived(key)], "key_archive")
+        items = self._convert([self._considered[key] for key in algorithms if self.is_archived(key)], "key_archive")
         return [derived_items.build_outgoing_item(item, algorithms[item["key"]]) for item in items]
 
     def list_outgoing_items(self, keys: Iterable[PlannedKey]) -> list[Any]:
@@ -169,7 +171,7 @@ class RotationItems:
         Raises:
             OptionError: The key's item is invalid for one of these modules.
         """
-        declared = self._declared[key.key]
+        declared = self._considered[key.key]
         issuer = self._params["issuer"]
         lists: ModuleLists = {"private_key": [], "key_archive": [], "key_services": []}
         if key.plan.step is NextStep.CERTIFY:
@@ -177,14 +179,14 @@ class RotationItems:
             issuer = cast("dict[str, Any]", self._renewal_issuer)
         else:
             certificate = self.rotated[key.key]["certificate"]
-            item = cast(DeclaredKey, derived_items.build_successor_item(declared, key.row, certificate))
+            item = Declaration(derived_items.build_successor_item(declared, key.row, certificate))
             lists["private_key"] = self._convert([item], "private_key")
         if self.is_archived(key.key):
             lists["key_archive"] = self._convert([item], "key_archive")
         lists["csr"] = self._convert([item], "csr")
 
         replaces = key.inspected.advice.get("renewal_id")
-        order = cast(DeclaredKey, {**item, "renew": key.plan.needs_order, "replaces": replaces})
+        order = item.derive({**item.options, "renew": key.plan.needs_order, "replaces": replaces})
         lists["key_certificate"] = self._convert([order], "key_certificate", issuer)
         return lists
 

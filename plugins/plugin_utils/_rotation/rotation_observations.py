@@ -65,7 +65,7 @@ def _list_revoked(state: RotationState) -> list[str]:
 
 def _apply(state: RotationState, keys: ObservedKeys) -> None:
     known = set(keys)
-    observed_keys.respell(keys, [declared["key"] for declared in state.params["keys"]])
+    observed_keys.respell(keys, state.items.locations)
     for key in keys.keys() & state.undeclared.keys():
         text = state.undeclared[key]
         if text is None:
@@ -73,9 +73,9 @@ def _apply(state: RotationState, keys: ObservedKeys) -> None:
         elif text:  # without its item, a keystore cannot be read
             keys[key].set_certificate(observed_certificates.read_certificate(text))
 
-    for declared in state.params["keys"]:
-        if declared.get("state") == "absent":
-            keys.pop(declared["key"], None)
+    for declared in state.items.declared:
+        if declared.is_absent:
+            keys.pop(declared.key, None)
 
     new_paths = {}
     for key, item in state.items.rotated.items():

@@ -10,23 +10,27 @@ issuer's tasks must run, and where a service stays down, because only a task can
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import joined_results
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import Requests
 
 #: Runs a module with these options. A failure is returned, not raised.
 RunModule = Callable[[dict[str, Any]], TaskResult]
 
 
-def advance(result: TaskResult, options: Mapping[str, Any], rotate: RunModule, serve: RunModule) -> TaskResult:
+def advance(
+    result: TaskResult, options: Mapping[str, Any], declared: Sequence[Declaration], rotate: RunModule, serve: RunModule
+) -> TaskResult:
     """Return the result of rotated_keys after all rounds that need nothing but the service manager.
 
     Args:
         options: The options that led to ``result``, as the role gave them.
+        declared: The items of their ``keys``.
         rotate: Runs rotated_keys, which calls this function for the next round.
         serve: Runs key_services.
     """
@@ -37,7 +41,7 @@ def advance(result: TaskResult, options: Mapping[str, Any], rotate: RunModule, s
     if needs_tasks or not (requests.served and requests.resumes):
         return result
 
-    served = _notify(requests, options, serve)
+    served = _notify(requests, options, declared, serve)
     if "notification" not in served:  # the host or the vault has failed
         failure: TaskResult = {name: served[name] for name in ("failed", "msg", "error_class") if name in served}
         last = {**result, **failure}
@@ -50,10 +54,12 @@ def advance(result: TaskResult, options: Mapping[str, Any], rotate: RunModule, s
     return joined_results.join([result, served], last)
 
 
-def _notify(requests: Requests, options: Mapping[str, Any], serve: RunModule) -> TaskResult:
+def _notify(
+    requests: Requests, options: Mapping[str, Any], declared: Sequence[Declaration], serve: RunModule
+) -> TaskResult:
     """Notify and verify the services: once for the new keys, and again for those that were restored."""
     served_keys = set(requests.served)
-    items = [item for item in options["keys"] if item["key"] in served_keys]
+    items = [item for item in declared if item.key in served_keys]
     warnings: list[str] = []
     keys = declared_keys.select(items, "key_services", options.get("issuer"), True, warnings.append)
     common = {"keys": keys, "manage_services": True}

@@ -224,9 +224,7 @@ def _find_undeclared(state: RotationState) -> dict[str, str]:
     if state.host.vault is None or not state.progress.is_first or params["only"] or params["compromised"]:
         return {}
     try:
-        undeclared = managed_keys.find_undeclared(
-            state.host.vault, state.host.name, [item["key"] for item in params["keys"]]
-        )
+        undeclared = managed_keys.find_undeclared(state.host.vault, state.host.name, state.items.locations)
     except VaultForbidden:  # provisioning warns that the credential lacks this right
         return {}
     if not undeclared or standing.read_host(state.host.vault, state.host.name).is_out_of_service:

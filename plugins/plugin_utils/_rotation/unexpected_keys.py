@@ -60,7 +60,7 @@ def _describe(state: RotationState, key: PlannedKey) -> displaced_keys.FoundKey:
 def _read_recorded(state: RotationState, locations: Collection[str]) -> dict[str, str]:
     """Return, by location, the ID of the archived key that is expected there, or else of the last one on a token."""
     host = state.host
-    declared = [item["key"] for item in state.params["keys"]]
+    declared = state.items.locations
     archived = lost_keys.find_expected_keys(host.vault, host.name, locations, state.expected, declared).in_task
     recorded = {}
     if any(token_users.is_tracked(location) and location not in archived for location in locations):

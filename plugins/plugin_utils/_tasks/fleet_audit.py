@@ -54,6 +54,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import Evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.vault_facts import ACTION
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
@@ -174,10 +176,11 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
         VaultError: The vault cannot be read.
     """
     params = task.params
-    settings = _read_settings(task)
+    keys_by_host = _read_mapping(params["declared"], "declared")
+    declared = {host: declarations.read_leniently(keys) for host, keys in keys_by_host.items()}
+    settings = _read_settings(task, declared)
     acceptances = accepted_findings.read_acceptances(params["accepted"], settings.audit_time.now.date())
     gathered = _read_mapping(params["gathered"], "gathered")
-    declared = _read_mapping(params["declared"], "declared")
     hosts = gathered_facts.read_hosts(gathered, declared)
 
     observed_vault = None
@@ -211,7 +214,9 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     return {"changed": bool(responses) or has_new_checks, "audit": outcome, "reached": reached}
 
 
-def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.AuditSettings:
+def _read_settings(
+    task: ControllerTask[protocol.Options], declared: Mapping[str, Sequence[Declaration]]
+) -> all_findings.AuditSettings:
     """Load the policy, and collect the options that the audit's checks need."""
     params = task.params
     policy = None
@@ -232,7 +237,7 @@ def _read_settings(task: ControllerTask[protocol.Options]) -> all_findings.Audit
         hosts=frozenset([*task.hosts, "localhost"]),
         renewal=renewal_plans.read_settings(params["renewal"], now),
         playbook_dir=task.playbook_dir,
-        cas=named_cas.list_named(params["renewal"], _read_mapping(params["declared"], "declared")),
+        cas=named_cas.list_named(params["renewal"], declared),
     )
 
 

@@ -41,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     shared_hsm_keys,
     unseen_hosts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     host_states,
@@ -118,7 +119,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
     plan = _Plan()
     for host in hosts:
         declared = read_declared(host) if read_declared and host in task.hosts else None
-        _plan_host(task, survey, search, states, host, declared, plan)  # 1, 2
+        _plan_host(task, survey, search, states, host, declared or (), plan)  # 1, 2
     certificates = revocations.read_certificates(task.vault, survey, plan.ending, ())
     revoked = _record_revocations(task, certificates)  # 3
     if revoked.to_revoke and read_declared:
@@ -158,13 +159,13 @@ def _plan_host(
     search: HostSurvey,
     states: _States,
     host: str,
-    declared: object,
+    declared: Sequence[Declaration],
     plan: _Plan,
 ) -> None:
     """Check that a host's retirement loses no key, record the certificates found there, and add it to the plan.
 
     Args:
-        declared: The host's unvalidated ``keyops_keys``, if that is known.
+        declared: The host's items, if they are known.
     """
     kept = retiring_keys.list_items_that_keep(declared)
     params = task.params
@@ -173,7 +174,7 @@ def _plan_host(
     selection.staying += [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
     keys_to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
     locations = {item.key.path: item.key.key_id for item in keys_to_remove if item.key.key_id}
-    own = hsm_keys.read_items(declared if isinstance(declared, list) else ()).union(task.read_shared_keys(host))
+    own = hsm_keys.read_items(item.options for item in declared).union(task.read_shared_keys(host))
     declarations = token_removal.Declarations(own, task.read_shared_keys, covers_successors=True)
     shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations, declarations)
     on_shared_hsms = shared_hsm_keys.find(task.vault, survey, host, task.hosts, task.read_shared_keys)

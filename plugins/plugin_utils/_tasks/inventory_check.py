@@ -19,13 +19,13 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inventory_check import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
 
 #: The maximum number of hosts or keys in one message.
 _MAX_LISTED_NAMES = 3
@@ -128,17 +128,17 @@ def check_card_algorithms(host: Host) -> None:
     if "keyops_exports" not in host.variables:
         return
     algorithms = {}
-    for item in _list_dictionaries(host.evaluated("keyops_keys")):
-        if is_post_quantum(str(item.get("algorithm"))):
-            algorithms[str(item.get("key"))] = item["algorithm"]
+    for item in declarations.read_leniently(host.evaluated("keyops_keys")):
+        if is_post_quantum(str(item.algorithm)):
+            algorithms[item.key] = str(item.algorithm)
     if not algorithms:
         return
 
     for export in _list_dictionaries(host.evaluated("keyops_exports")):
         if export.get("format") != "token":  # a released option of key_export
             continue
-        for item in _list_dictionaries(export.get("keys")):
-            key = str(item.get("key"))
+        for exported in _list_dictionaries(export.get("keys")):
+            key = str(exported.get("key"))
             post_quantum.refuse_on_token(algorithms.get(key, ""), f"keyops_exports ({host.name}): {key}")
 
 
@@ -208,17 +208,9 @@ def _find_unarchived(host: Host) -> Iterator[str]:
     # Groups that cannot be evaluated do not count as missing: the task that uses them fails with the cause.
     has_groups = groups or (groups is None and host.variables.get("keyops_recovery_groups") is not None)
     if not (host.variables.get("keyops_vault") and has_groups):
-        for item in host.evaluated("keyops_keys") or []:
-            if _is_to_be_archived(item):
-                yield str(item["key"])
-
-
-def _is_to_be_archived(item: object) -> bool:
-    """Return whether an item of the variable ``keyops_keys`` declares a key to archive; False if it is invalid."""
-    try:
-        return isinstance(item, Mapping) and "key" in item and typed.is_archived(typed.normalize_declared_key(item))
-    except OptionError:  # whatever uses the key fails with the cause
-        return False
+        for item in declarations.read_leniently(host.evaluated("keyops_keys")):
+            if item.has_key and item.is_archived and not item.mistake:  # the task that uses the key reports a mistake
+                yield item.key
 
 
 def _report_unarchived(mistakes: list[Mistake]) -> str:

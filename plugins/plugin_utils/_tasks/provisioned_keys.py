@@ -44,6 +44,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, new_ca_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import disk_results
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     location_notes,
     managed_keys,
@@ -72,7 +73,7 @@ _Task = ControllerTask[Options]
 _MISTAKES: ErrorClasses = (*HOST_WIDE, OptionError, PolicyRefused)
 
 
-def run(task: _Task, declared: Sequence[object] = (), cas: DeclaredCas | None = None) -> TaskResult:
+def run(task: _Task, declared: Sequence[Declaration] = (), cas: DeclaredCas | None = None) -> TaskResult:
     """Generate, archive and certify the task's keys, and return the combined result of the operations.
 
     ``declared`` is the option ``keys``, which has the owners. The keys of owners who have left are skipped. ``cas`` has
@@ -99,7 +100,7 @@ def run(task: _Task, declared: Sequence[object] = (), cas: DeclaredCas | None = 
 
 
 def _run_for_keys(
-    task: _Task, connection: ProvisioningConnection, declared: Sequence[object], cas: DeclaredCas | None
+    task: _Task, connection: ProvisioningConnection, declared: Sequence[Declaration], cas: DeclaredCas | None
 ) -> TaskResult:
     ahead = due_dates.read_ahead(task.params["ahead"], times.now())
     owned = declared_owners.read(task.host, declared, task.params["key_owner"])

@@ -21,7 +21,7 @@ rotate calls this module again afterwards (rotation_progress.py).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -42,6 +42,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks, undeclared_disks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     location_notes,
     owner_notes,
@@ -86,14 +88,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key
 _Task = ControllerTask[Options]
 
 
-def run(task: _Task, peers: Peers | None = None) -> TaskResult:
+def run(task: _Task, peers: Peers | None = None, declared: Sequence[Declaration] | None = None) -> TaskResult:
     """Rotate the keys that are due as far as possible without further tasks, and return the task's result.
+
+    ``declared`` has the items of the option ``keys``, if the caller has read them.
 
     Raises:
         HostFailed: Some keys have a problem, and the result is complete; or the host or the vault has failed.
     """
     peers = peers or Peers()
-    state = _start(task, peers)
+    if declared is None:
+        declared = declarations.read(task.params["keys"])
+    state = _start(task, peers, declared)
     stopped = Outcome[None].attempt(lambda: _advance(task, state, peers))
     if stopped.failure:  # its rows would be another module's
         changes = add_warnings(rotation_results.build_changes(state), stopped.warnings)
@@ -107,15 +113,15 @@ def run(task: _Task, peers: Peers | None = None) -> TaskResult:
     return result
 
 
-def _start(task: _Task, peers: Peers) -> RotationState:
+def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> RotationState:
     """Validate the options, and continue where the previous task of the run has stopped."""
     params = task.params
-    items = RotationItems(params, task.host, task.warn)
+    items = RotationItems(params, declared, task.host, task.warn)
     hsm_sharers.require_vault(task.vault, items.rotated.values())
     declared_disks.validate(params["disks"])
     service_reloads.check_settling_time(params["settling_time"])
-    declared = [item["key"] for item in params["keys"]] + [item["device"] for item in params["disks"]]
-    rotation_peers.require_known_paths(params["only"], declared, peers)
+    locations = items.locations + [item["device"] for item in params["disks"]]
+    rotation_peers.require_known_paths(params["only"], locations, peers)
     compromised = frozenset(check_id(key_id, "compromised") for key_id in params["compromised"])
 
     progress = Progress()
@@ -284,10 +290,10 @@ def _record_findings(task: _Task, state: RotationState) -> None:
 
     if task.policy is None:
         return
-    considered = [item for item in task.params["keys"] if item.get("key") in keys]
+    considered = [item for item in state.items.declared if item.key in keys]
     for item in required_archives.list_required(considered, task.policy, task.params["recovery_groups"]):
-        usage = state.planned[item["key"]].row["usage"]
-        progress.fail(item["key"], _explain_required_archive(item["key"], usage))
+        usage = state.planned[item.key].row["usage"]
+        progress.fail(item.key, _explain_required_archive(item.key, usage))
 
 
 def _list_unrecorded(planned: Iterable[PlannedKey], expected: Mapping[str, str]) -> list[str]:

@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 EC = {"algorithm": "ec-p256"}
 MAIL = {"usage": "key_agreement", **EC}
@@ -50,7 +51,9 @@ def audit(estate: Estate, *items: dict, **options: object) -> list[tuple[str, st
 def certify(estate: Estate, item: dict, **options: object) -> None:
     """Have the collection's own CA issue a certificate; its records are on the host."""
     issuer = {"authority": {**estate.issuer["authority"], "records": f"{estate.host.folder}/ca-records", **options}}
-    estate.host.run("key_certificate", keys=issuers.list_certificate_items([{**item, "renew": True}], issuer))
+    estate.host.run(
+        "key_certificate", keys=issuers.list_certificate_items([Declaration({**item, "renew": True})], issuer)
+    )
 
 
 def test_rotations_leave_no_findings(estate):

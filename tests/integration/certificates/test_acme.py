@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     CheckContext,
     IssuerContext,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 PAGE = Path(__file__).parents[3] / "docs/reference/acme.md"
 
@@ -232,4 +233,4 @@ def test_the_issuers_of_the_page_are_issuers() -> None:
     assert len(texts) == 2
     for text in texts:
         issuer = yaml.safe_load(text.replace("{{ inventory_dir }}", "/inventory"))["keyops_issuer"]
-        assert issuers.get_issuer({"key": "/a.key", "request": {"path": "/a.csr"}}, issuer) == issuer
+        assert issuers.get_issuer(Declaration({"key": "/a.key", "request": {"path": "/a.csr"}}), issuer) == issuer

@@ -30,6 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
 
@@ -128,7 +130,7 @@ def test_the_issuers_of_the_page_are_issuers() -> None:
     assert named[0] == "self_signed"
     assert [next(iter(issuer)) for issuer in named[1:]] == ["authority", "pki", "pki", "tasks"]
     for issuer in named[1:]:
-        assert issuers.get_issuer({"key": "/a.key", "request": {"path": "/a.csr"}}, issuer) == issuer
+        assert issuers.get_issuer(Declaration({"key": "/a.key", "request": {"path": "/a.csr"}}), issuer) == issuer
 
 
 @pytest.mark.full
@@ -182,7 +184,7 @@ def test_a_failing_key_or_issuer_stops_no_other(chain: tuple[CaFiles, CaFiles], 
         host.run("csr", keys=[{**key, **request}])
         paths = {"certificate": str(folder / f"certs/{name}.pem"), "rotation_dir": str(folder / "work")}
         keys.append({**key, **paths, "request": request, "issuer": issuer})
-    waiting = host.run("key_certificate", keys=issuers.list_certificate_items(keys, None))["waiting"]
+    waiting = host.run("key_certificate", keys=issuers.list_certificate_items(declarations.read(keys), None))["waiting"]
 
     role = {
         "ansible.builtin.include_role": {"name": "keyops.lifecycle.certify", "tasks_from": "waiting.yml"},

@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.signing_register import SigningKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -120,7 +120,8 @@ class Machine:
         if "state_dir" in spec:
             options.setdefault("state_dir", str(self.folder / "state"))
         if module == "provisioned_keys":
-            options = declared_keys.expand(options, lambda _warning: None)
+            declared = declarations.read_leniently(options.get("keys"))
+            options = declared_keys.expand(options, declared, lambda _warning: None)
         vault_options = options.pop("vault", {"backend": "sqlite", "path": str(self.vault_path)})
         values, warnings = typed.read(spec, {"vault": vault_options, **options})
         validated = ArgumentSpecValidator(spec).validate(values)

@@ -26,3 +26,9 @@ KEYS = [{"key": "/a", "usage": "signature", "size": 3072}, {"key": "/b", "purpos
 def test_the_error_names_each_invalid_item(read_items: Callable[..., object]) -> None:
     with pytest.raises(AnsibleFilterError, match=r"^keyops_keys: /a: unsupported option size; .*; /b: purpose: "):
         read_items(KEYS)
+
+
+@pytest.mark.parametrize("read_items", [by_issuer, crl_renewals])
+def test_an_empty_request_is_refused(read_items: Callable[..., object]) -> None:
+    with pytest.raises(AnsibleFilterError, match="/a: request: must be a dictionary"):
+        read_items([{"key": "/a", "request": None}], "self_signed")

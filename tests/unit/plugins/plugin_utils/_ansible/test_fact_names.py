@@ -14,7 +14,7 @@ from ansible.parsing.dataloader import DataLoader
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, host_output
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import UNKNOWN
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import recorded_names
 
@@ -35,9 +35,11 @@ def test_a_name_that_lacks_facts_is_marked_and_then_resolved(name: str) -> None:
     assert marked[0]["names"] == UNKNOWN
     assert short_form.expand(marked[0])["request"]["subject"] == UNKNOWN
 
-    (filled,) = fact_names.fill(marked, fact_names.resolve(TEMPLAR, variables, {"fqdn": "web.example.com"}))
-    assert filled["request"]["subject"] == {"CN": "web.example.com"}
-    assert filled["request"]["subject_alt_name"] == ["DNS:web.example.com"]
+    (filled,) = fact_names.fill(
+        declarations.read(marked), fact_names.resolve(TEMPLAR, variables, {"fqdn": "web.example.com"})
+    )
+    assert filled.request["subject"] == {"CN": "web.example.com"}
+    assert filled.request["subject_alt_name"] == ["DNS:web.example.com"]
 
 
 @pytest.mark.parametrize(

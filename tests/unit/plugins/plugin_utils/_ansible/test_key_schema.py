@@ -12,6 +12,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 ISSUER = {"tasks": "/issue.yml"}
 #: A key on a token, for which private_key also consumes ``archive`` and ``request``.
@@ -47,7 +48,7 @@ def read_suboptions(module):
 
 
 def select(item, module):
-    return declared_keys.select([item], module, ISSUER, True, lambda _warning: None)
+    return declared_keys.select([Declaration(item)], module, ISSUER, True, lambda _warning: None)
 
 
 @pytest.mark.parametrize(("name", "module"), OPTIONS_AND_CONSUMERS)

@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import v
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import short_form
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 
 ISSUER = {"tasks": "/issue.yml"}
@@ -40,7 +41,7 @@ LABEL = "a" * 60
 
 
 def select(item, module):
-    return declared_keys.select([item], module, ISSUER, False, pytest.fail)
+    return declared_keys.select([Declaration(item)], module, ISSUER, False, pytest.fail)
 
 
 def describe_csr(item, algorithm="ec-p256"):
@@ -174,7 +175,7 @@ def test_the_csr_is_next_to_the_key_file_or_the_certificate(options, path):
 
 def test_the_owner_of_a_short_item_is_known_from_the_options_read_for_other_hosts():
     read_options = {name: value for name, value in MAIL.items() if name in declared_owners.OPTIONS}
-    (owned,) = declared_owners.read("mail1", [read_options], None)
+    (owned,) = declared_owners.read("mail1", [Declaration(read_options)], None)
     assert owned.is_certified
     assert owned.people == {"anna@example.com"}
 
@@ -187,7 +188,7 @@ def test_filters_see_the_long_form():
 
     (waiting,) = waiting_keys([SHORT], [{"key": SHORT["key"], "path": "/tls/www.csr", "certificate": "/tls/www.pem"}])
     assert waiting["request"] == LONG["request"]
-    assert key_locations.list_locations([MAIL]) == []
+    assert key_locations.list_locations([Declaration(MAIL)]) == []
 
     export = {"format": "token", "dest": TOKEN_KEY, "keys": [{"key": MAIL["key"]}]}
     on_card = {"key": TOKEN_KEY, "purpose": "smime_signing", "request": {"path": "/mail/card.csr"}}

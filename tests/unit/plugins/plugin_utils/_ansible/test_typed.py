@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import subjects
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import gathered_facts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 PACKAGE = "ansible_collections.keyops.lifecycle.plugins."
 ID = "4f0c2d11" * 8
@@ -196,8 +197,10 @@ def in_keyops_keys(_scene: story.Scene, name: str, value: Any) -> tuple[str, lis
 def in_the_audit(_scene: story.Scene, name: str, value: Any) -> tuple[Any, list[str]]:
     """What the audit compares the file of root with."""
     row = {"key": "/k", "exists": True, "owner": "root", "group": "root", "uid": 0, "gid": 0}
-    (host,) = gathered_facts.read_hosts({"mail1": {"results": [row]}}, {"mail1": [{"key": "/k", name: value}]})
-    return host.keys[0].declared[name], []
+    (host,) = gathered_facts.read_hosts(
+        {"mail1": {"results": [row]}}, {"mail1": [Declaration({"key": "/k", name: value})]}
+    )
+    return host.keys[0].declared.options[name], []
 
 
 def asked_again(scene: story.Scene, name: str, value: Any) -> tuple[str, list[str]]:

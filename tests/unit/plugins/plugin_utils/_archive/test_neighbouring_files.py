@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 from plays import story
 
+from ansible_collections.keyops.lifecycle.plugins.filter.key_locations import key_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_locations import list_locations
 
 PASSPHRASE = "the keystore's own"
 OLD = ".0123456789abcdef"
@@ -39,7 +39,7 @@ def write_keystore(scene: story.Scene, path: Path, more: bytes = b"") -> None:
 
 
 def archive(scene: story.Scene, host: story.Machine, *declared: dict) -> dict:
-    result = scene.archive(host, other_keys=list_locations(declared))
+    result = scene.archive(host, other_keys=key_locations(declared))
     assert PASSPHRASE not in json.dumps(result)
     return result
 
@@ -125,4 +125,4 @@ def test_each_directory_of_signing_keys_is_listed_once() -> None:
     declared = [{"key": f"/etc/tls/{number}.key", "usage": "authentication"} for number in range(3)]
     declared.append({"key": "/etc/mail/mail.key", "usage": "key_transport"})
 
-    assert list_locations(declared) == [{"key": "/etc/tls/0.key"}]
+    assert key_locations(declared) == [{"key": "/etc/tls/0.key"}]

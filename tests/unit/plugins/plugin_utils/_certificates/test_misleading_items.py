@@ -23,8 +23,8 @@ def test_items_with_names_and_an_issuer_but_no_request_are_listed() -> None:
         {"key": "/k/d.key", "subject": "CN=d", "state": "absent"},
         {"key": "/k/e.key"},
     ]
-    assert declared_keys.list_without_request(keys, {"tasks": "/t.yml"}) == ["/k/a.key"]
-    assert not declared_keys.list_without_request(keys, {})
+    assert declared_keys.list_without_request(declared_keys.read(keys), {"tasks": "/t.yml"}) == ["/k/a.key"]
+    assert not declared_keys.list_without_request(declared_keys.read(keys), {})
 
 
 def test_the_summary_names_them_with_the_remedy() -> None:

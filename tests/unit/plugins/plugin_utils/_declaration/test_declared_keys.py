@@ -9,13 +9,18 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.declared_keys import expand
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 
 KEYS = [
     {"key": "/mail.key", "usage": "key_transport", "request": {"path": "/mail.csr", "subject": "CN=mail"}},
     {"key": "/web.key", "usage": "authentication", "reload": ["nginx"]},
 ]
 GROUPS = [{"name": "admins"}]
+
+
+def expand(options, warn):
+    return declared_keys.expand(options, declarations.read_leniently(options.get("keys")), warn)
 
 
 def list_paths(**options):

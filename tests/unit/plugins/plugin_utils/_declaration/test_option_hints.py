@@ -10,6 +10,7 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.declared_keys import expand
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 
 
 @pytest.mark.parametrize(
@@ -28,13 +29,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.decl
 )
 def test_the_hint_is_one_line(item, message):
     with pytest.raises(OptionError, match=message) as raised:
-        expand({"keys": [item]}, pytest.fail)
+        expand({"keys": [item]}, declarations.read([item]), pytest.fail)
     assert len(str(raised.value)) <= 160
 
 
 def explain(*items):
     with pytest.raises(OptionError) as raised:
-        expand({"keys": list(items)}, pytest.fail)
+        expand({"keys": list(items)}, declarations.read(items), pytest.fail)
     return str(raised.value).removeprefix("keyops_keys: ")
 
 

@@ -10,6 +10,8 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import unseen_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -27,7 +29,8 @@ def vault(scene):
 
 
 def require_none(vault, host, declared):
-    unseen_hosts.require_none(vault, read_survey(vault, []), ["/keys/www.key.next"], [host], lambda _host: declared)
+    items = None if declared is None else declarations.read_leniently(declared)
+    unseen_hosts.require_none(vault, read_survey(vault, []), ["/keys/www.key.next"], [host], lambda _host: items)
 
 
 @pytest.mark.parametrize("declared", [[SAME_NAME], [{"key": "/www.pem", "request": {"subject": "CN=www"}}], None])
@@ -60,4 +63,6 @@ def test_a_known_or_retired_host_does_not_count(vault):
 def test_the_hosts_that_are_not_named_are_counted(vault):
     hosts = [f"n{number:02}" for number in range(25)]
     with pytest.raises(OptionError, match="n08, n09 and 15 more, where"):
-        unseen_hosts.require_none(vault, read_survey(vault, []), ["/www.key"], hosts, lambda _host: [SAME_NAME])
+        unseen_hosts.require_none(
+            vault, read_survey(vault, []), ["/www.key"], hosts, lambda _host: [Declaration(SAME_NAME)]
+        )

@@ -1,0 +1,222 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An item of ``keyops_keys`` as a typed, frozen value. No other file expands an item or normalizes its spelling.
+
+- An action or filter creates one ``Declaration`` for each item, and passes that on.
+- An item is parsed at most once, on first use. Since ansible-core 2.19, reading a filter's input evaluates it, so the
+  secrets of an item that a filter skips, and those within an ``issuer``, need not be available.
+- An invalid item has a ``mistake``, and can still be read: it must not stop an audit, or another host's task.
+  declared_keys.py refuses it before any module receives it.
+- The repr has no values, because even ``key`` may contain a PIN.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from types import MappingProxyType
+from typing import Any, cast
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import (
+    key_schema,
+    short_form,
+    typed,
+    unknown_names,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+
+#: The options that decide which modules receive an item. Those modules normalize the others.
+_SELECTING_OPTIONS = {
+    "usage": {"type": "str", "choices": _options.USAGES},
+    "algorithm": {"type": "str", "choices": _options.ALGORITHMS},
+    "state": _options.NEW_KEYS["keys"]["options"]["state"],
+    "archive": _options.KEY_ON_TOKEN["archive"],
+}
+
+
+@dataclass(frozen=True, repr=False)
+class _Parsed:
+    options: Mapping[str, Any]
+    mistake: str | None = None
+
+
+@dataclass(frozen=True, repr=False)
+class Declaration:
+    """One item. It is false if it has no options, which stands for a key that is not declared.
+
+    Attributes:
+        written: The item as it was given.
+    """
+
+    written: Mapping[str, Any]
+    #: The result of parsing, if it follows from another declaration.
+    _derived: _Parsed | None = None
+
+    def __repr__(self) -> str:
+        names = [name for name in key_schema.OPTIONS if name in self.written]
+        return f"<Declaration with {', '.join(names) or 'no options'}>"
+
+    def __bool__(self) -> bool:
+        return bool(self.written)
+
+    @cached_property
+    def _parsed(self) -> _Parsed:
+        return self._derived or _parse(self.written)
+
+    @property
+    def options(self) -> DeclaredKey:
+        """A read-only view of the long form, with canonical ``usage``, ``algorithm``, ``state`` and ``archive``."""
+        return cast(DeclaredKey, MappingProxyType(self._parsed.options))
+
+    @property
+    def mistake(self) -> str | None:
+        """Why the item could not be normalized or expanded, or None."""
+        return self._parsed.mistake
+
+    @property
+    def has_key(self) -> bool:
+        """Whether the item has the option ``key``."""
+        return "key" in self.written
+
+    @property
+    def key(self) -> str:
+        """The key reference, as messages show it."""
+        return str(self.written.get("key"))
+
+    @property
+    def location(self) -> KeyLocation:
+        """The parsed key reference."""
+        return KeyLocation.parse(self.key)
+
+    @property
+    def usage(self) -> str | None:
+        """The usage that the item or its purpose states."""
+        return self.options.get("usage")
+
+    @property
+    def algorithm(self) -> str | None:
+        """The algorithm, or None if an existing key may have any."""
+        return self.options.get("algorithm")
+
+    @property
+    def has_purpose(self) -> bool:
+        """Whether the item has the option ``purpose``."""
+        return bool(self.options.get("purpose"))
+
+    @property
+    def is_present(self) -> bool:
+        """Whether the key is to exist. With an invalid ``state``, it is neither present nor absent."""
+        return self.options.get("state", "present") == "present"
+
+    @property
+    def is_absent(self) -> bool:
+        """Whether the key is to be removed."""
+        return str(self.options.get("state")).lower() == "absent"
+
+    @property
+    def declines_archive(self) -> bool:
+        """Whether the item turns archiving off."""
+        return self.options.get("archive") in (False, "never")
+
+    @property
+    def is_archived(self) -> bool:
+        """Whether the key is to be archived: a nonsigning key that is present, unless the item declines that."""
+        return self.usage in NONSIGNING and self.is_present and not self.declines_archive
+
+    @property
+    def has_request(self) -> bool:
+        """Whether the item or its purpose asks for a CSR."""
+        return "request" in self.options
+
+    @property
+    def request(self) -> Mapping[str, Any]:
+        """The options of the CSR; none if ``request`` is missing or not a dictionary."""
+        request = self.options.get("request")
+        return MappingProxyType(request if isinstance(request, Mapping) else {})
+
+    @property
+    def certificate(self) -> str | None:
+        """The path of the certificate that the item or its purpose names."""
+        path = self.options.get("certificate")
+        return str(path) if path else None
+
+    @property
+    def has_unknown_names(self) -> bool:
+        """Whether the certificate's names depend on facts that were not gathered."""
+        return unknown_names.are_in(self.options)
+
+    def choose_issuer(self, default: object) -> object:
+        """Return the item's unvalidated option ``issuer``, or else ``default``."""
+        return self.options.get("issuer", default)
+
+    def choose_certificate_path(self) -> str:
+        """Return the path of the certificate, by default next to the CSR, which must then have a path.
+
+        Raises:
+            OptionError: The default is the path of the key.
+        """
+        return self.certificate or short_form.derive_certificate_path(str(self.request["path"]), self.key)
+
+    def require_parsed(self) -> None:
+        """Raise OptionError if the item has a ``mistake``."""
+        if self.mistake:
+            raise OptionError(self.mistake)
+
+    def derive(self, options: Mapping[str, Any]) -> Declaration:
+        """Return a variant of this declaration. ``options`` are a changed copy of its own, and are not parsed."""
+        return Declaration(options, _Parsed(options, self.mistake))
+
+    def fill_names(self, names: unknown_names.Names) -> Declaration:
+        """Return a new item with these names in place of the unknown ones. Parsing it validates them."""
+        return Declaration(unknown_names.fill(self.to_item(), names))
+
+    def to_item(self) -> dict[str, Any]:
+        """Return the long form in the user's own spelling, as filters return it."""
+        spelled = {name: self.written[name] for name in _SELECTING_OPTIONS if name in self.written}
+        if self.has_purpose:  # it has chosen the usage
+            spelled.pop("usage", None)
+        return {**self.options, **spelled}
+
+
+#: The declaration of every key that is not in ``keyops_keys``.
+UNDECLARED = Declaration({})
+
+
+def read(keys: Sequence[Any]) -> list[Declaration]:
+    """Return the declarations in a list like ``keyops_keys``. Raise OptionError unless it has only dictionaries."""
+    require_list(keys)
+    return [Declaration(item) for item in keys]
+
+
+def read_leniently(keys: object) -> list[Declaration]:
+    """Return the declarations in any value, for a caller that leaves it to another task to refuse all else."""
+    items = keys if isinstance(keys, Sequence) else ()
+    return [Declaration(item) for item in items if isinstance(item, Mapping)]
+
+
+def require_list(keys: object) -> None:
+    """Raise OptionError unless the value is a list of dictionaries."""
+    if not isinstance(keys, Sequence) or isinstance(keys, str) or not all(isinstance(item, Mapping) for item in keys):
+        raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
+
+
+def _parse(written: Mapping[str, Any]) -> _Parsed:
+    """Normalize and expand an item. One that cannot be expanded stays as written; the first mistake is kept."""
+    mistake = None
+    selectors = {name: written[name] for name in _SELECTING_OPTIONS if name in written}
+    try:
+        selectors, _warnings = typed.read(_SELECTING_OPTIONS, selectors)
+    except OptionError as error:
+        mistake = str(error)
+
+    try:
+        return _Parsed(short_form.expand({**written, **selectors}), mistake)
+    except OptionError as error:
+        return _Parsed(dict(written), mistake or str(error))
