@@ -118,7 +118,7 @@ def test_lifted_evidence_does_not_freeze_again_and_more_of_it_does(audit, vault,
     host.receipts.append(archive(vault, key))
     assert audit({"web1": host}, trust_anchors=[_PEM])["audit"]["responses"][0]["frozen"]
     monkeypatch.setattr(
-        freezes, "_read_unfrozen_revisions", lambda _vault, ids, _revisions: dict.fromkeys(ids, frozenset([1]))
+        freeze_standing, "_read_unfrozen_revisions", lambda _vault, ids, _revisions: dict.fromkeys(ids, frozenset([1]))
     )
     # The quorum's word: the key is told of, and not frozen; wherever the certificate lies then.
     again = audit({"web2": host}, check_mode=True, trust_anchors=[_PEM])
