@@ -27,8 +27,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, location_notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -117,15 +118,15 @@ def find(host: ManagedHost, found: Sequence[FoundKey], recorded: Mapping[str, st
         return {}
 
     present_ids = {key.key_id for key in found}
-    rotations = key_notes.read_own_replacements(vault, host.name, [key.key_id for key in suspects])
+    rotations = holdings.find_rotations(vault, host.name, [key.key_id for key in suspects])
     displacements = {}
     for key in suspects:
         rotation = rotations.get(key.key_id)
-        if rotation is None or KeyLocation.parse(rotation["key"]).identity != key.location.identity:
+        if rotation is None or KeyLocation.parse(rotation.location).identity != key.location.identity:
             continue
         lost_id = recorded.get(key.location.text)
         if not lost_id or lost_id == key.key_id:
-            lost_id = _find_last_successor(vault, host.name, key.key_id)
+            lost_id = holdings.follow_rotations(vault, host.name, key.key_id)
         if lost_id in present_ids:
             continue
         revisions = records.read_valid(vault, [lost_id])[lost_id]
@@ -142,17 +143,6 @@ def _is_unexpected(key: FoundKey, recorded_id: str | None) -> bool:
     if recorded_id and recorded_id != key.key_id:
         return True
     return key.has_certificate is False or key.is_ca
-
-
-def _find_last_successor(vault: Vault, host: str, key_id: str) -> str:
-    """Follow a host's rotations from a key, and return the ID of the key to which they lead."""
-    visited = set()
-    while key_id not in visited:
-        visited.add(key_id)
-        rotations = key_notes.read_own_replacements(vault, host, [key_id])
-        if rotations:
-            key_id = rotations[key_id]["successor"]
-    return key_id
 
 
 def _is_wanted(vault: Vault, host: str, key: FoundKey, lost_id: str) -> bool:

@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, OutcomeT
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import (
     format_command,
     format_variable,
@@ -343,9 +343,9 @@ def _format_remedy(
 
 def _is_noted(vault: Vault, hosts: Sequence[str], key: str, key_id: str) -> bool:
     """Return whether the vault expects a key at this location on any of the hosts, so that a request finds it there."""
-    expected_by_host = location_notes.find_expected_by_host(vault, hosts)
+    expected_by_host = holdings.find_archived_keys(vault, hosts)
     for host in hosts:
-        expected = find_expected_keys(vault, host, [key], expected_by_host.get(host, {}))
+        expected = find_expected_keys(vault, host, [key], expected_by_host[host])
         if expected.in_task.get(key) == key_id:
             return True
     return False

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field, replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     departures,
     freezes,
@@ -107,7 +107,7 @@ def restore(copy: Vault, vault: Vault, losses: Sequence[Loss]) -> None:
     for host in _list_subjects(losses, paths.HOST_STATES):
         # The copy still expects keys on a host whose retirement is unfinished.
         if host_states.read(copy, host).is_out_of_service and not location_notes.find_expected(copy, host):
-            host_keys.clear_expected_keys(vault, host)
+            holdings.release_all(vault, host)
 
     objects: dict[str, bytes] = {}
     for loss in losses:

@@ -15,16 +15,13 @@ from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, key_movements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import (
     SUCCESSOR_SUFFIX,
     Ownership,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-
-#: The actions of the events that end a key on a host, with the beginning of that key's detail.
-_REMOVALS = {"provision": "removed: ", "rotate": "destroyed: "}
 
 
 @dataclass(frozen=True, order=True)
@@ -45,24 +42,18 @@ def find(vault: Vault, known: KnownKeys, key_ids: Collection[str], hosts: Collec
     """Return each copy of these keys on these hosts that no run is known to have removed."""
     if not key_ids:
         return []
-    removed = set()
-    copies = set()
-    for event in event_log.verify(vault).events:
-        if event.outcome != "success" or event.host not in hosts:
-            continue
-        for key_id, detail in event.keys:
-            if event.action in _REMOVALS and detail.startswith(_REMOVALS[event.action]):
-                removed.add((event.host, key_id))
-            elif event.action == "recover" and key_id in key_ids:
-                copies.add(Copy(event.host, "", key_id))
+    movements = key_movements.read(vault, hosts).hosts
+    copies: set[Copy] = set()
+    for host in hosts:
+        copies.update(Copy(host, "", key_id) for key_id in movements[host].recovered.intersection(key_ids))
 
-    for host, expected in location_notes.find_expected_by_host(vault, hosts).items():
+    for host, expected in holdings.find_archived_keys(vault, hosts).items():
         for location, key_id in expected.items():
-            if key_id in key_ids and host in hosts:
+            if key_id in key_ids:
                 copies.add(Copy(host, location, key_id))
 
     for (host, key_id), location in _locate_unarchived(vault, known, key_ids).items():
-        if host in hosts and (host, key_id) not in removed:
+        if host in hosts and key_id not in movements[host].erased:
             copies.add(Copy(host, location, key_id))
     return sorted(copies)
 
@@ -75,13 +66,13 @@ def _locate_unarchived(vault: Vault, known: KnownKeys, key_ids: Collection[str])
         statement = known.latest[key_id]
         locations[statement.host, key_id] = _locate_statement(statement)
 
-    rotations = key_notes.read_replacements(vault, unarchived)
+    rotations = KeyEvidence(vault, unarchived).replacements
     for rotation in rotations:
-        if (rotation["host"], rotation["successor"]) in locations:
-            locations[rotation["host"], rotation["successor"]] = rotation["key"]
+        if (rotation.host, rotation.successor) in locations:
+            locations[rotation.host, rotation.successor] = rotation.location
     for rotation in rotations:
-        predecessor = KeyLocation.parse(rotation["key"]).locate_predecessor(rotation["key_id"])
-        locations[rotation["host"], rotation["key_id"]] = predecessor
+        predecessor = KeyLocation.parse(rotation.location).locate_predecessor(rotation.key_id)
+        locations[rotation.host, rotation.key_id] = predecessor
     return locations
 
 

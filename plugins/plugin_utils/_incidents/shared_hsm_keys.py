@@ -12,16 +12,12 @@ That a host uses a key is only its word. The key counts as the host's if, in add
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    key_notes,
-    signing_register,
-    token_users,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, proven_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -33,25 +29,17 @@ def find(
     declared = {key.identity: key for key in read_shared_keys(host) if isinstance(key, SharedKey)}
     if not declared:
         return {}
-    claimed = token_users.select_ever_used(vault, host, [*survey.keys, *host_keys.list_signing_keys(vault)])
-    claimed.update(certificate.key_id for certificate in key_notes.read_certificates(vault, (), host))
-    users = token_users.find(vault, claimed, inventory_hosts)
+    claimed = {certificate.key_id for certificate in holdings.list_certificates(vault, host)}
+    claimed |= proven_keys.list_claimed_on_tokens(vault, survey.archives, host)
+    evidence = KeyEvidence(vault, claimed, survey.archives)
+    users = holders.find_token_users(evidence, inventory_hosts)
 
+    proofs = [proof for proof in evidence.proofs if hsm_keys.identify_key_in_use(proof.location) in declared]  # 1
+    journals = evidence.read_journals({proof.host for proof in proofs})
     found = {}
-    for key_id, prover, location in _list_proofs(vault, survey, claimed):
-        shared_key = declared.get(hsm_keys.identify_key_in_use(location))  # 1
-        if shared_key is None:
-            continue
-        owners = users[key_id] if token_users.has_given_up(vault, prover, shared_key.identity) else {prover}
+    for proof in proofs:
+        shared_key = declared[hsm_keys.identify_key_in_use(proof.location)]
+        owners = users[proof.key_id] if journals[proof.host].has_given_up(shared_key.identity) else {proof.host}
         if all(shared_key in read_shared_keys(owner) for owner in owners):  # 2
-            found[key_id] = shared_key
+            found[proof.key_id] = shared_key
     return found
-
-
-def _list_proofs(vault: Vault, survey: Survey, key_ids: set[str]) -> Iterable[tuple[str, str, str]]:
-    """Yield the key ID, the host and the location of each proof of possession of these keys."""
-    for key_id, host in signing_register.read_hosts(vault, key_ids).items():
-        yield key_id, host, signing_register.find_location(vault, key_id)
-    for key_id in key_ids & survey.keys.keys():
-        for record in survey.keys[key_id].key.revisions:
-            yield key_id, record.host, record.place

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, proven_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -40,13 +40,13 @@ def require_none(
         hosts: The other hosts of the inventory.
     """
     names = {_shorten(location) for location in locations}
-    candidates = set(hosts) - host_keys.list_key_hosts(vault, survey)
+    candidates = set(hosts) - proven_keys.list_proving_hosts(vault, survey.archives)
     unseen = []
     for host in host_keys.list_in_service(vault, candidates):
         declared = read_declared(host)
         may_have_same_name = declared is None or not names.isdisjoint(_list_certified_names(declared))
         # A host that only has copies of signing keys has registered none, but has reported their certificates.
-        if may_have_same_name and not key_notes.read_certificates(vault, (), host):
+        if may_have_same_name and not holdings.list_certificates(vault, host):
             unseen.append(host)
     if not unseen:
         return

@@ -10,12 +10,12 @@ added to the signing register with a proof of possession. For any other key, the
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -46,7 +46,7 @@ def label_as_claim(text: str) -> str:
 
 def find_keys_of_host(
     vault: Vault, host: str, key_ids: Iterable[str], revisions_by_key: RevisionsByKey | None = None
-) -> set[str]:
+) -> frozenset[str]:
     """Return the given key IDs that this host has archived, or has registered in the vault as signing keys.
 
     Args:
@@ -54,44 +54,10 @@ def find_keys_of_host(
     """
     candidates = sorted(set(key_ids))
     if not candidates:
-        return set()
+        return frozenset()
 
     revisions = dict(revisions_by_key or {})
     unread = [key_id for key_id in candidates if key_id not in revisions]
     revisions.update(records.read_revisions(vault, unread))
-    registering_hosts = signing_register.read_hosts(vault, candidates)
-
-    own_key_ids = set()
-    for key_id in candidates:
-        archiving_hosts = {revision.host for revision in records.list_valid(revisions[key_id])}
-        if host == registering_hosts.get(key_id) or host in archiving_hosts:
-            own_key_ids.add(key_id)
-    return own_key_ids
-
-
-def was_at_location(vault: Vault, host: str, key_id: str, key: str) -> bool:
-    """Return whether the vault shows that a key was at the path or URI ``key``, or was to replace the key there.
-
-    ``key`` may be a successor's location too, although a successor is archived under the location of its key.
-    """
-    revisions = records.read_valid(vault, [key_id])[key_id]
-    locations = [signing_register.find_location(vault, key_id)]
-    for revision in revisions:
-        if revision.host == host:
-            locations.append(revision.place)
-
-    for known in filter(None, locations):
-        if _identify(known) == _identify(key) or _is_successor(known, key) or _is_successor(key, known):
-            return True
-    return False
-
-
-def _is_successor(location: str, key: str) -> bool:
-    """Return whether the successor of ``key`` would be at this location, beside it or in a ``rotation_dir``."""
-    rotation_dirs = (None, os.path.dirname(location))
-    successors = [KeyLocation.parse(key).locate_successor(directory) for directory in rotation_dirs]
-    return _identify(location) in map(_identify, successors)
-
-
-def _identify(location: str) -> str:
-    return KeyLocation.parse(location).identity
+    archives = {key_id: records.list_valid(revisions[key_id]) for key_id in candidates if revisions[key_id]}
+    return holders.select_proven(KeyEvidence(vault, candidates, archives), host)

@@ -74,6 +74,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     certificate_standing,
+    holders,
     host_claims,
     standing,
 )
@@ -82,6 +83,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     key_notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import shared_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import departed_certificates
 
@@ -282,7 +284,8 @@ def _check_foreign_certificate(host: ManagedHost, plan: CertificatePlan, predict
     )
     if host.vault is None or not item["key"] or key_bundles.is_requested(item):
         return [f"{item['certificate']}: it replaces {description}; that one is kept in the state directory"]
-    if not host_claims.was_at_location(host.vault, host.name, other.facts.key_id, item["key"]):
+    evidence = KeyEvidence(host.vault, [other.facts.key_id])
+    if not holders.select_proven_at(evidence, host.name, item["key"]):
         correct = offer("Correct key or certificate", "correct")
         remove = offer("remove the file to get a new one", "remove_file", path=item["certificate"])
         raise KeyExists(f"it is {description}, so it is kept. {correct}, or {remove}")

@@ -15,8 +15,10 @@ from collections.abc import Iterable, Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 
 
 def list_warnings(host: ManagedHost, keys: Mapping[str, str], recorded_ids: Iterable[str]) -> list[str]:
@@ -32,7 +34,7 @@ def list_warnings(host: ManagedHost, keys: Mapping[str, str], recorded_ids: Iter
         return []
 
     locations_by_name: dict[str, list[str]] = {}
-    for key_id, users in token_users.find(host.vault, new_ids, host.all_names).items():
+    for key_id, users in holders.find_token_users(KeyEvidence(host.vault, new_ids), host.all_names).items():
         for name in users - {host.name, *host.all_names}:
             locations_by_name.setdefault(name, []).append(on_tokens[key_id])
     return [_explain(host, name, locations) for name, locations in sorted(locations_by_name.items())]

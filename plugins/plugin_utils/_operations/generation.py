@@ -57,7 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     layered_archives,
     lost_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     key_notes,
     observed_keys,
@@ -69,6 +69,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.s
     SIGNING_USAGES,
     SigningKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import (
     former_names,
@@ -433,10 +434,10 @@ def _select_used(host: ManagedHost, key_ids: Sequence[str]) -> list[str]:
     """Return those of the keys that a rotation has replaced, or that were not registered as successors."""
     if host.vault is None or not key_ids:
         return []
-    used = {note["key_id"] for note in key_notes.read_replacements(host.vault, key_ids)}
-    for key_id in signing_register.find_registered(host.vault, key_ids):
-        if not KeyLocation.parse(signing_register.find_location(host.vault, key_id)).is_successor:
-            used.add(key_id)
+    registered = signing_register.find_registered(host.vault, key_ids)
+    proofs = KeyEvidence(host.vault, registered).register_proofs
+    successors = {proof.key_id for proof in proofs if KeyLocation.parse(proof.location).is_successor}
+    used = holders.select_replaced(KeyEvidence(host.vault, key_ids)) | (registered - successors)
     return sorted(used)
 
 

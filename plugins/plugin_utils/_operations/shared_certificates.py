@@ -30,17 +30,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import Verification
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued, known_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     chosen_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.chosen_certificates import Claim
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 try:
@@ -153,7 +153,7 @@ def _is_shared(context: Context, claim: Claim, key_id: str) -> bool:
     """Return whether another host has the key. A key's only host gets a new certificate whenever it asks for one."""
     if claim.host != context.host and not standing.read_host(context.vault, claim.host).is_out_of_service:
         return True
-    sharers = shared_keys.find_sharers(context.vault, context.host, [key_id], context.hosts)
+    sharers = holders.find_sharers(KeyEvidence(context.vault, [key_id]), context.host, context.hosts)
     return key_id in sharers and bool(sharers[key_id].using)
 
 

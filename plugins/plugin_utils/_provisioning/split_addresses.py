@@ -22,15 +22,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, holders, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     address_hosts,
-    key_notes,
     observed_keys,
     records,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import ObservedKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Every host compares itself with the first hosts of an address, so a difference is found at a constant cost per host.
@@ -132,7 +132,7 @@ def _find_difference(vault: Vault, first: list[_Key], second: list[_Key]) -> tup
     banned = standing.find_banned(vault, [key.key_id for key in keys])
     usable = [key for key in keys if key.certificate not in revoked and key.key_id not in banned]
 
-    replaced_ids = {note["key_id"] for note in key_notes.read_replacements(vault, unshared_ids)}
+    replaced_ids = holders.select_replaced(KeyEvidence(vault, unshared_ids))
     unshared = [key for key in usable if key.key_id in unshared_ids]
     source = min(unshared, key=lambda key: (key.key_id in replaced_ids, key), default=None)
     if source is None:

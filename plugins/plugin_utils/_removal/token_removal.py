@@ -8,7 +8,7 @@ Hosts may share a token, and neither its URI nor its serial number proves that t
 stays as it is if:
 
 1. The vault is known to be rolled back or migrated, and so may lack a user.
-2. Another host in service is known to have the key on any token (token_users.py).
+2. Another host in service is known to have the key on any token (holders.py).
 3. It is to be removed, and another host in service declares its label on the same shared HSM. That host need not be
    provisioned. It owns the label's whole history, except for the predecessors that it has given up.
 
@@ -17,7 +17,7 @@ A rotation has two exceptions to the second rule (_rotation/switch_guard.py).
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Set
 from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -32,8 +32,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -162,13 +163,15 @@ def find_obstacles(
     except (StateError, VaultMoved, VaultRolledBack) as error:
         return {location: Obstacle(location, key_id, stale=error) for location, key_id in guarded.items()}
 
-    users = token_users.find(vault, set(guarded.values()), inventory_hosts)  # 2
+    evidence = KeyEvidence(vault, guarded.values())
+    users = holders.find_token_users(evidence, inventory_hosts)  # 2
     obstacles = {}
     for location, key_id in guarded.items():
         gone = {*leaving, *_read_predicted_leavers(key_id)} if check_mode else set(leaving)
-        others = users[key_id] - gone
+        others = set(users[key_id]) - gone
         if not others and declarations:  # 3; only a key's last known user reads the other hosts' variables
-            others = _find_declaring(vault, location, key_id, set(inventory_hosts) - gone, declarations)
+            former_users = evidence.token_claimants[key_id]
+            others = _find_declaring(vault, location, former_users, set(inventory_hosts) - gone, declarations)
         if others:
             unlisted = others.difference(inventory_hosts)
             obstacles[location] = Obstacle(location, key_id, tuple(sorted(others)), tuple(sorted(unlisted)))
@@ -186,14 +189,15 @@ def _list_identities(location: str) -> set[str]:
     return {KeyLocation.parse(location).identity, hsm_keys.identify_key_in_use(location)}
 
 
-def _find_declaring(vault: Vault, location: str, key_id: str, hosts: set[str], declarations: Declarations) -> set[str]:
+def _find_declaring(
+    vault: Vault, location: str, former_users: Set[str], hosts: set[str], declarations: Declarations
+) -> set[str]:
     """Return those of the hosts that are in service, and whose items with ``shared_hsm`` cover this key.
 
     A host that has ever had the key counts whatever it calls the HSM.
     """
     own = declarations.select_own(location)
     identities = _list_identities(location)
-    former_users = token_users.read_users(vault, [key_id])[key_id]
     candidates = hosts if own else hosts & former_users
 
     declaring = set()
@@ -208,9 +212,10 @@ def _find_declaring(vault: Vault, location: str, key_id: str, hosts: set[str], d
 def _has_given_up_predecessor(vault: Vault, host: str, declared: SharedKey, location: str) -> bool:
     """Return whether a host has given up a predecessor of its key. One that has left and returns starts anew."""
     identity = KeyLocation.parse(location).identity
-    if identity == declared.identity or token_users.has_given_up(vault, host, declared.identity):
+    if identity == declared.identity:
         return False
-    return token_users.has_given_up(vault, host, identity)
+    token_keys = holdings.find_token_keys(vault, host)
+    return token_keys.has_given_up(identity) and not token_keys.has_given_up(declared.identity)
 
 
 def predict_leaving(host: str, key_ids: Iterable[str]) -> None:

@@ -16,7 +16,7 @@ from collections.abc import Iterable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import PredecessorRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -29,11 +29,11 @@ def add_replacement_time(vault: Vault, old: PredecessorRow) -> PredecessorRow:
     """Return a predecessor with the time at which another host replaced it, unless this host has its own record."""
     if old["replaced"]:
         return old
-    notes = key_notes.read_replacements(vault, [old["key_id"]])
+    notes = KeyEvidence(vault, [old["key_id"]]).replacements
     if not notes:
         return old
     try:
-        generated = key_records.read_first_time(vault, check_digest(notes[0]["successor"]))
+        generated = key_records.read_first_time(vault, check_digest(notes[0].successor))
     except FormatError:  # the note only shortens the search
         generated = None
     not_before = generated - _CLOCK_SKEW if generated else None

@@ -21,8 +21,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, build_successor_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import shared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import known_revocations, placeholders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
@@ -33,12 +31,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     SuppliedCertificate,
     VaultFacts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     fresh_successors,
     issuer_notes,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.holders import Sharers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     inherited_keys,
@@ -187,7 +187,7 @@ def plan_all(
     candidates = [str(key.row["key_id"]) for key in planned if depends_on_sharing(key)]
     if vault is None or not candidates:
         return planned
-    sharers = shared_keys.find_sharers(vault, host, candidates, inventory_hosts)
+    sharers = holders.find_sharers(KeyEvidence(vault, candidates), host, inventory_hosts)
     for index, key in enumerate(planned):
         if key.row["key_id"] in sharers:
             undeclared = _omit_declared(key.inspected, sharers[str(key.row["key_id"])], read_shared_keys)

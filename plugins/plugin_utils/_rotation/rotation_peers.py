@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.holders import Sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
 
 

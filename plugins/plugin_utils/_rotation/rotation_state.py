@@ -18,8 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.holders import Sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import Inspection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import ItemT

@@ -29,11 +29,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     fresh_successors,
     key_notes,
     token_users,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import format_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     rotation_preparation,
@@ -101,8 +103,8 @@ def _record_owed_replacement(state: RotationState, key: PlannedKey) -> None:
     row = key.row
     if state.host.vault is None or row["other_key_id"] is None or row["state"] == "switched":
         return
-    for note in key_notes.read_replacements(state.host.vault, [row["other_key_id"]]):
-        if note["successor"] == row["key_id"]:
+    for note in KeyEvidence(state.host.vault, [row["other_key_id"]]).replacements:
+        if note.successor == row["key_id"]:
             replacement: Any = {"key": key.key, "key_id": row["key_id"], "old_key_id": row["other_key_id"]}
             key_notes.add_replacements(state.host.vault, state.host.name, [replacement])
             return
@@ -149,7 +151,8 @@ def decide(state: RotationState, peers: Peers) -> None:
         if not _is_prepared(state, key):
             continue
         key_id = str(key.row["key_id"])
-        users = token_users.find(state.host.vault, [key_id], state.host.all_names)[key_id] - {state.host.name}
+        evidence = KeyEvidence(state.host.vault, [key_id])
+        users = holders.find_token_users(evidence, state.host.all_names)[key_id] - {state.host.name}
         sharers = switch_guard.select_sharers(key.inspected.item, users, state.host.read_shared_keys)
         if sharers and not key.plan.is_banned and _wait_for_sharers(state, key, sharers, peers):
             continue

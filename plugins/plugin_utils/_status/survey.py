@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from itertools import islice
 from typing import Any
 
@@ -16,12 +17,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, holdings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     decisions,
     destroyed_archives,
-    location_notes,
     records,
     stored_shares,
     write_offs,
@@ -64,6 +64,11 @@ class Survey:
     invalid: Sequence[records.RecordProblem] = ()
     hidden: Sequence[records.RecordProblem] = ()
     slot_notes: Mapping[str, Sequence[SlotNote]] = field(default_factory=dict)
+
+    @cached_property
+    def archives(self) -> Mapping[str, Sequence[Record]]:
+        """The valid revisions of every archived key, by key ID."""
+        return {key_id: assessed.key.revisions for key_id, assessed in self.keys.items()}
 
     def find_slot_note(self, record: Record) -> SlotNote | None:
         """Return the note of a disk key's tested slot, if its own host has one."""
@@ -115,10 +120,10 @@ def _resolve_renamed_hosts(vault: Vault, keys: Sequence[ArchivedKey], hosts: Col
     That is so if the host in a key's archive record is not among the inventory's ``hosts``, but the vault lists the key
     for one of them.
     """
-    locations_by_host = location_notes.find_expected_by_host(vault, hosts)
+    locations_by_host = holdings.find_archived_keys(vault, hosts)
     host_by_key_id = {}
     for host in sorted(hosts):
-        for key_id in locations_by_host.get(host, {}).values():
+        for key_id in locations_by_host[host].values():
             host_by_key_id[key_id] = host
 
     resolved = []

@@ -56,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.vault_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
@@ -351,7 +352,7 @@ def _find_expected_keys(
     audited_names = {host.name for host in hosts}
     recorded_names = {revisions[-1].host for revisions in observed_vault.records.values()}
     former_names = recorded_names - audited_names - set(task.hosts)
-    recorded_by_host = location_notes.find_expected_by_host(task.vault, audited_names | former_names)
+    recorded_by_host = holdings.find_archived_keys(task.vault, audited_names | former_names)
 
     former_locations = {}
     for name in sorted(former_names):

@@ -42,13 +42,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     unseen_hosts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificate_standing,
+    holders,
+    holdings,
+    key_movements,
+    proven_keys,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     host_states,
     key_notes,
-    token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
@@ -147,9 +154,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
 def _require_known_hosts(task: ControllerTask[protocol.Options], survey: Survey, states: _States) -> None:
     """Raise OptionError if the name of any host of the run is probably mistyped."""
     for host in sorted(set(states).difference(task.hosts)):
-        is_in_vault = bool(states[host].state or host_keys.list_proven(task.vault, survey, host))
-        is_in_vault = is_in_vault or bool(key_notes.read_certificates(task.vault, (), host))  # it only had copies
-        is_in_vault = is_in_vault or bool(token_users.read_recorded(task.vault, [host])[host])
+        is_in_vault = bool(states[host].state or proven_keys.has_proof_or_claim(task.vault, survey.archives, host))
         host_keys.require_known_host(host, task.hosts, is_in_vault, "host")
 
 
@@ -169,7 +174,7 @@ def _plan_host(
     """
     kept = retiring_keys.list_items_that_keep(declared)
     params = task.params
-    proven = host_keys.list_proven(task.vault, survey, host)
+    proven = proven_keys.list_proven(task.vault, survey.archives, host)
     selection = retiring_keys.select(search, proven, params["expendable"])
     selection.staying += [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
     keys_to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
@@ -214,8 +219,9 @@ def _plan_host(
     plan.outliving.update(dict.fromkeys(ca_ids, retiring_cas.OUTLIVING))
     plan.ca_keys += [retiring_cas.explain_kept(item) for item in cas.kept if item.key.path not in shared]
     plan.outliving.update({obstacle.key_id: obstacle.explain_certificates() for obstacle in shared.values()})
-    for key_id in keys.ending:
-        plan.locations += host_keys.list_locations(task.vault, survey, host, key_id)
+    ending = KeyEvidence(task.vault, keys.ending, survey.archives)
+    for proven_locations in holders.find_proven_locations(ending, host).values():
+        plan.locations += proven_locations
     plan.unrecoverable += unrecoverable
     plan.volumes += retiring_keys.describe_volumes(survey, host)
     plan.warnings += retiring_keys.warn_of_banned_keys(task.vault, search, set(selection.staying))
@@ -264,8 +270,8 @@ def _record_host_state(task: ControllerTask[protocol.Options], host: str, state:
     ``state`` is ``retired`` or ``rebuilt``, respectively.
     """
     if not task.check_mode:
-        detail = ending_keys.format_event_prefix(host, state) + task.params["reason"]
-        task.log.write(ending_keys.ACTION, "success", detail=detail)
+        detail = key_movements.format_event_prefix(host, state) + task.params["reason"]
+        task.log.write(key_movements.RETIREMENT_ACTION, "success", detail=detail)
     host_states.add(task.vault, host, state, task.params["reason"])
 
 
@@ -325,7 +331,7 @@ def _record_revocations(
     if params["other_hosts"]:  # a prediction: these hosts may stay, or another serial number may be mistyped
         status.newly_revoked.clear()
     if status.newly_revoked and not task.check_mode:
-        task.log.write(ending_keys.ACTION, "success", revocations.list_event_keys(certificates, status))
+        task.log.write(key_movements.RETIREMENT_ACTION, "success", revocations.list_event_keys(certificates, status))
         revocations.record(task.vault, certificates, status)
     return status
 
@@ -355,5 +361,5 @@ def _remove_state(task: ControllerTask[protocol.Options], host: str) -> bool:
         changed = reply.changed
         for warning in reply.warnings:
             task.warn(warning)
-    host_keys.clear_expected_keys(task.vault, host)
+    holdings.release_all(task.vault, host)
     return changed

@@ -30,8 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import unarchived_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import format_hosts
 
 _Task = ControllerTask[protocol.Options]
@@ -83,7 +83,7 @@ def _warn_of_replaced_tokens(task: _Task, rows: Sequence[protocol.Row], erased: 
     if task.vault is None or not created:
         return []
 
-    used = unarchived_keys.list_used_stores(task.vault, task.host, task.expected or ())
+    used = holdings.list_used_stores(task.vault, task.host, task.expected or ())
     replaced = [uri for uri in created if KeyLocation.parse(uri).store_identity in used]
     return [escape_controls(_explain_replacement(task.host, uri)) for uri in replaced]
 
@@ -109,12 +109,12 @@ def _find_reason_to_keep(task: _Task, contents: protocol.Contents) -> str | None
 
     with explain_malformed_reply("the keys of a token"):
         key_ids = [check_digest(key_id) for key_id in contents["key_ids"]]
-    for key_id, hosts in token_users.find(task.vault, key_ids, task.hosts).items():
+    for key_id, hosts in holders.find_token_users(KeyEvidence(task.vault, key_ids), task.hosts).items():
         if hosts:
             return f"its key {key_id[:16]}... is in use on {format_hosts(hosts)}"
 
     if not contents["is_complete"]:  # some tokens list no key without a login
-        recorded = token_users.read_recorded(task.vault, [task.host])[task.host]
+        recorded = holdings.find_token_keys(task.vault, task.host).current
         for location, stored in spellings.match(contents["declared"], recorded).items():
             if recorded[stored]:
                 return f"it cannot be listed without its user PIN, and has held the declared key {location}"

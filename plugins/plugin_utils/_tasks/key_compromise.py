@@ -48,7 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, proven_keys, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     departures,
@@ -57,6 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     signing_register,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
@@ -247,11 +248,11 @@ def _refuse_successor(task: ControllerTask[protocol.Options], given_certificates
     if key_id in banned:
         return
 
-    for rotation in key_notes.read_replacements(task.vault, banned):
-        if rotation["successor"] == key_id:
+    for rotation in KeyEvidence(task.vault, banned).replacements:
+        if rotation.successor == key_id:
             raise OptionError(
                 f"certificate: {task.params['certificate']} belongs to the key that replaced a stolen key, so nothing "
-                f"was banned. To continue with the stolen key, use -e keyops_compromised_keys={rotation['key_id']} "
+                f"was banned. To continue with the stolen key, use -e keyops_compromised_keys={rotation.key_id} "
                 f"instead. Only if the new key is stolen too, use -e keyops_compromised_keys={key_id}"
             )
 
@@ -296,7 +297,7 @@ def _isolate_host(
     if previous.is_rebuilt:
         if is_rebuilt:
             # The keys that the host got after it was rebuilt are not part of this incident.
-            proven = host_keys.list_proven(vault, survey, host)
+            proven = proven_keys.list_proven(vault, survey.archives, host)
             banned = standing.find_banned(vault, proven)
             if proven.difference(banned):
                 _require_same_incident(host, previous, reason)
@@ -305,7 +306,7 @@ def _isolate_host(
             remedy = offer("Add rebuilt to continue", "repeat", keyops_rebuilt="true")
             raise OptionError(f"host: {host} has since been rebuilt. {remedy}; for a new incident, give another reason")
 
-    key_ids |= host_keys.list_proven(vault, survey, host)
+    key_ids |= proven_keys.list_proven(vault, survey.archives, host)
     key_ids.update(shared_hsm_keys.find(vault, survey, host, task.hosts, task.read_shared_keys))
     host_keys.require_known_host(host, task.hosts, bool(key_ids or previous.state), "host")
     if is_rebuilt:
@@ -324,7 +325,7 @@ def _isolate_host(
         _log_compromise(task, [], f"host {host} is {state}: {reason}")
         incident_reason = previous.reason if is_rebuilt else reason
         host_states.add(vault, host, state, incident_reason)
-    host_keys.clear_expected_keys(vault, host)
+    holdings.release_all(vault, host)
     return key_ids, changed
 
 
@@ -336,7 +337,7 @@ def _list_undecided_keys(task: ControllerTask[protocol.Options], key_ids: set[st
     host = task.params["host"]
     if not host or standing.read_host(task.vault, host).is_rebuilt:
         return []
-    claimed = {certificate.key_id for certificate in key_notes.read_certificates(task.vault, (), host)}
+    claimed = {certificate.key_id for certificate in holdings.list_certificates(task.vault, host)}
     claimed -= {*key_ids, *task.params["spared"]}
     return sorted(claimed - standing.find_banned(task.vault, claimed))
 
@@ -358,8 +359,7 @@ def _find_unknown_key_ids(
     if unknown:
         certificates = given_certificates + key_notes.read_certificates(task.vault, unknown)
         unknown -= {certificate.key_id for certificate in certificates}
-        rotations = key_notes.read_replacements(task.vault, unknown)
-        unknown -= {rotation["key_id"] for rotation in rotations}
+        unknown -= holders.select_replaced(KeyEvidence(task.vault, unknown))
 
     for search in searches.values():
         unknown -= {key.key_id for key in search.keys}
@@ -419,8 +419,7 @@ def _list_affected_hosts(
     """Return the searched hosts that have a stolen key, or had one: a service may use it although its file is gone."""
     if not copies:
         return []
-    former_hosts = {rotation["host"] for rotation in key_notes.read_replacements(task.vault, key_ids)}
-    former_hosts.update(certificate.host for certificate in key_notes.read_certificates(task.vault, key_ids))
+    former_hosts = set(holders.list_past_users(KeyEvidence(task.vault, key_ids)))
     if host_keys.list_in_service(task.vault, former_hosts - {"", *task.hosts}):
         former_hosts.update(copies)  # a host that the inventory lacks may have been renamed to any of these
     former_hosts.update(disk_hosts)
@@ -513,14 +512,14 @@ def _write_report(
     failure_by_host = _read_failures(task, copies)
     replaced = []
     unconfirmed = []
-    for rotation in key_notes.read_replacements(task.vault, key_ids):
-        description = f"{rotation['host']}:{rotation['key']} (key {rotation['key_id'][:16]})"
-        on_host = copies.get(rotation["host"], stolen_copies.HostCopies())
-        if on_host.uses_at(rotation["key"], rotation["key_id"]):
+    for rotation in KeyEvidence(task.vault, key_ids).replacements:
+        description = f"{rotation.host}:{rotation.location} (key {rotation.key_id[:16]})"
+        on_host = copies.get(rotation.host, stolen_copies.HostCopies())
+        if on_host.uses_at(rotation.location, rotation.key_id):
             continue
-        if on_host.may_have_copy_at(rotation["key"]):
+        if on_host.may_have_copy_at(rotation.location):
             continue  # a backup may have brought the stolen key back
-        if on_host.problem or rotation["host"] in failure_by_host:
+        if on_host.problem or rotation.host in failure_by_host:
             unconfirmed.append(description)
         else:
             replaced.append(description)
@@ -564,10 +563,10 @@ def _write_report(
 
 def _find_recertified(task: ControllerTask[protocol.Options], key_ids: set[str]) -> set[str]:
     """Return those of the stolen keys that a rotation has replaced with a key that has a certificate."""
-    rotations = key_notes.read_replacements(task.vault, key_ids)
-    certificates = key_notes.read_certificates(task.vault, {rotation["successor"] for rotation in rotations})
+    rotations = KeyEvidence(task.vault, key_ids).replacements
+    certificates = key_notes.read_certificates(task.vault, {rotation.successor for rotation in rotations})
     certified = {certificate.key_id for certificate in certificates}
-    return {rotation["key_id"] for rotation in rotations if rotation["successor"] in certified}
+    return {rotation.key_id for rotation in rotations if rotation.successor in certified}
 
 
 def _finish_report(

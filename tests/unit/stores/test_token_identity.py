@@ -22,11 +22,13 @@ from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.rotation import TokenRotation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     location_notes,
     observed_keys,
     token_users,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -139,7 +141,7 @@ def test_a_lost_key_is_reported_under_its_new_uri_until_it_is_given_up(host):
 
     host.generate({**item, "state": "absent"})
     with host.open_vault() as vault:
-        assert token_users.find(vault, [key_id], ["mail1"]) == {key_id: set()}
+        assert holders.find_token_users(KeyEvidence(vault, [key_id]), ["mail1"]) == {key_id: set()}
     assert host.generate(item) != [key_id]
 
 
@@ -153,7 +155,7 @@ def test_notes_follow_a_key_to_its_new_uri(host):
 
     with host.open_vault() as vault:
         assert location_notes.find_expected(vault, "mail1") == {item["key"]: key_id}
-        assert token_users.read_recorded(vault, ["mail1"])["mail1"] == {item["key"]: key_id}
+        assert holdings.find_token_keys(vault, "mail1").current == {item["key"]: key_id}
         assert list(observed_keys.read_all(vault, ["mail1"])["mail1"]) == [item["key"]]
 
 

@@ -46,6 +46,17 @@ class KnownCertificate:
     der: bytes = field(repr=False)
 
 
+@dataclass(frozen=True)
+class Replacement:
+    """A host's claim that a rotation has replaced its key ``key_id`` at ``location`` with the key ``successor``."""
+
+    key_id: str
+    host: str
+    location: str
+    successor: str
+    created: str
+
+
 def _build_object_name(key_id: str, host: str) -> str:
     """Return the vault object name for a key on a host: prefixes of the key ID and of the host name's digest."""
     return key_id[:_KEY_DIGITS] + notes.hash_host(host)[:_HOST_DIGITS]
@@ -174,24 +185,25 @@ def add_replacements(vault: Vault, host: str, rows: Iterable[key_rotation.Row]) 
     vault.create(objects)
 
 
-def read_replacements(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[dict[str, str]]:
-    """Return the recorded rotations that replaced one of these keys, or any key on ``host``.
-
-    Each has ``key_id``, ``host``, ``key`` (the key location) and ``successor`` (the new key's ID).
-    """
-    note_paths = _find_paths(vault, paths.REPLACED_KEYS, key_ids, host)
-    rotations = notes.read(vault, note_paths, _REPLACEMENT_FORMAT, ("key_id", "host", "key", "successor"))
-    return [rotation for rotation in rotations if rotation["key_id"] in key_ids or rotation["host"] == host]
+def read_replacements(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[Replacement]:
+    """Return the recorded rotations that replaced one of these keys, or any key on ``host``."""
+    rotations = _read_replacement_notes(vault, _find_paths(vault, paths.REPLACED_KEYS, key_ids, host))
+    return [rotation for rotation in rotations if rotation.key_id in key_ids or rotation.host == host]
 
 
-def read_own_replacements(vault: Vault, host: str, key_ids: Collection[str]) -> dict[str, dict[str, str]]:
+def read_own_replacements(vault: Vault, host: str, key_ids: Collection[str]) -> dict[str, Replacement]:
     """Return, by key ID, the rotations on this host that replaced one of these keys, without listing the vault."""
     note_paths = [build_replacement_path(key_id, host) for key_id in key_ids]
     rotations = {}
-    for rotation in notes.read(vault, note_paths, _REPLACEMENT_FORMAT, ("key_id", "host", "key", "successor")):
-        if rotation["key_id"] in key_ids and re.fullmatch("[0-9a-f]{64}", rotation["successor"]):
-            rotations[rotation["key_id"]] = rotation
+    for rotation in _read_replacement_notes(vault, note_paths):
+        if rotation.key_id in key_ids and re.fullmatch("[0-9a-f]{64}", rotation.successor):
+            rotations[rotation.key_id] = rotation
     return rotations
+
+
+def _read_replacement_notes(vault: Vault, note_paths: Iterable[str]) -> Iterator[Replacement]:
+    for note in notes.read(vault, note_paths, _REPLACEMENT_FORMAT, ("key_id", "host", "key", "successor")):
+        yield Replacement(note["key_id"], note["host"], note["key"], note["successor"], note["created"])
 
 
 def is_kept_for_decryption(key: str, key_id: str) -> bool:

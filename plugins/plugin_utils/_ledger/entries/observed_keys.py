@@ -4,8 +4,9 @@
 
 """Record in the vault which certificate each key of a host had when a run last saw it, for the status.
 
-These are unverified claims of hosts. Only reports, a warning and a departure's check for undeclared services depend
-on them, so a failure to write is only a warning, and the next run makes up for it.
+These are unverified claims of hosts. Reports, a warning and a departure's check for undeclared services depend on them,
+and they stand in for notes that earlier releases did not write (holders.py, holdings.py). A failure to write is only a
+warning, and the next run makes up for it.
 """
 
 from __future__ import annotations
@@ -131,6 +132,11 @@ def read_all(vault: Vault, hosts: Iterable[str]) -> dict[str, ObservedKeys]:
     hosts_by_digest = {notes.hash_host(host): host for host in hosts}
     tables = journal.read(vault, paths.observed_keys, hosts_by_digest)
     return {hosts_by_digest[digest]: _parse_table(table) for digest, table in tables.items()}
+
+
+def list_certified(keys: Mapping[str, ObservedKey]) -> dict[str, str]:
+    """Return, by location, the IDs of the keys whose certificates a run has seen."""
+    return {location: key.certificate.key_id for location, key in keys.items() if key.certificate}
 
 
 def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None]) -> list[str]:

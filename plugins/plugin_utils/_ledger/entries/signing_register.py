@@ -135,13 +135,10 @@ def find_proven(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     return frozenset(key_id for key_id, content in entries.items() if _has_valid_proof(key_id, content))
 
 
-def read_hosts(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
-    """Return the host that registered each signing key, for the entries with a valid proof of possession."""
-    hosts = {}
-    for key_id, content in _read_entries(vault, key_ids).items():
-        if _has_valid_proof(key_id, content):
-            hosts[key_id] = str(canonical.loads(content)["host"])
-    return hosts
+def read_proven(vault: Vault, key_ids: Iterable[str]) -> list[SigningKey]:
+    """Return those entries of these keys that have a valid proof of possession."""
+    entries = _read_entries(vault, key_ids)
+    return [_parse_entry(key_id, content) for key_id, content in entries.items() if _has_valid_proof(key_id, content)]
 
 
 def read_public_keys(vault: Vault, key_ids: Iterable[str]) -> list[bytes]:
@@ -198,32 +195,28 @@ def _read_claim(content: bytes, member: str) -> str:
         return ""
 
 
-def find_location(vault: Vault, key_id: str) -> str:
-    """Return the path or URI at which a signing key was registered; "" if no entry has a valid proof of possession."""
-    entries = _read_entries(vault, [key_id])
-    if not entries or not _has_valid_proof(key_id, entries[key_id]):
-        return ""
-    return str(canonical.loads(entries[key_id])["place"])
-
-
 def iterate_proven(vault: Vault, host: str | None = None) -> Iterator[SigningKey]:
     """Yield every entry with a valid proof of possession, or only those of one host. Both read all entries."""
     entry_paths = (path for path in paging.walk_paths(vault, paths.SIGNING) if path.count("/") == 1)
     for path, content in paging.read_each(vault, entry_paths, _PAGE_SIZE):
         key_id = _get_key_id(path)
-        if host not in (None, _read_claim(content, "host")) or not _has_valid_proof(key_id, content):
-            continue
-        entry = canonical.loads(content)
-        yield SigningKey(
-            key_id=key_id,
-            usage=entry["usage"],
-            algorithm=entry["algorithm"],
-            host=entry["host"],
-            place=entry["place"],
-            created=entry["created"],
-            public_key=canonical.decode_base64(entry["public_key"]),
-            proof=canonical.decode_base64(entry["proof"]),
-        )
+        if host in (None, _read_claim(content, "host")) and _has_valid_proof(key_id, content):
+            yield _parse_entry(key_id, content)
+
+
+def _parse_entry(key_id: str, content: bytes) -> SigningKey:
+    """Parse an entry whose proof is valid."""
+    entry = canonical.loads(content)
+    return SigningKey(
+        key_id=key_id,
+        usage=entry["usage"],
+        algorithm=entry["algorithm"],
+        host=entry["host"],
+        place=entry["place"],
+        created=entry["created"],
+        public_key=canonical.decode_base64(entry["public_key"]),
+        proof=canonical.decode_base64(entry["proof"]),
+    )
 
 
 def _read_entries(vault: Vault, key_ids: Iterable[str]) -> dict[str, bytes]:

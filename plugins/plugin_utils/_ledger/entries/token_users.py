@@ -2,12 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Record and find the hosts that have a key on a token, whether or not it is certified or archived (docs/formats.md).
+"""Record the hosts that have a key on a token, whether or not it is certified or archived (docs/formats.md).
 
 Each host has a journal of its key locations on tokens, and each key has notes that name the hosts to ask.
 
 - A host is named in a key's notes before its journal has the key, so no reader misses it.
-- Where a journal lacks a location, the other notes about that host count: earlier releases wrote only those.
 - A successor has no user until it is activated, since every host of a shared token sees it. The host that
   activates it first adds it to the journals of all sharers, which have both keys until they record the new one.
 - These are unverified claims. A false one keeps a key on a token, until that key is banned or the host is retired.
@@ -16,6 +15,7 @@ Each host has a journal of its key locations on tokens, and each key has notes t
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
@@ -23,14 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     KeyLocation,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    host_states,
-    key_holders,
-    key_notes,
-    location_notes,
     notes,
-    observed_keys,
-    records,
-    signing_register,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -38,8 +31,31 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 _USER_FORMAT = "keyops-token-user/1"
 
-#: Key IDs by key location. An empty ID means that the host has given the location up.
-KeyIdsByLocation = dict[str, str]
+
+@dataclass(frozen=True)
+class TokenKeys:
+    """A host's journal of its keys on tokens.
+
+    Attributes:
+        current: The key IDs by location. An empty ID means that the host has given the location up.
+        incoming: By location, the ID of the key that is replacing the current one on a shared HSM.
+    """
+
+    current: Mapping[str, str] = field(default_factory=dict)
+    incoming: Mapping[str, str] = field(default_factory=dict)
+
+    def list_key_ids(self, identity: str) -> list[str]:
+        """Return the ID of the key at the location with this identity, and then that of a key which is replacing it."""
+        key_ids = _select(self.current, identity) + _select(self.incoming, identity)
+        return [key_id for key_id in key_ids if key_id]
+
+    def has_given_up(self, identity: str) -> bool:
+        """Return whether the host has had a key at the location with this identity, and has none there now."""
+        return set(_select(self.current, identity)) == {""}
+
+
+def _select(key_ids: Mapping[str, str], identity: str) -> list[str]:
+    return [key_id for location, key_id in key_ids.items() if KeyLocation.parse(location).identity == identity]
 
 
 def record(vault: Vault | None, host: str, keys: Mapping[str, str], others: Iterable[str] = ()) -> None:
@@ -86,80 +102,16 @@ def record_successor(vault: Vault, host: str, location: str, key_id: str, next_k
 
 def release_all(vault: Vault, host: str) -> None:
     """Note that a host has none of its keys any longer, so that they do not count if its name is used again."""
-    record(vault, host, dict.fromkeys(read_recorded(vault, [host])[host], ""))
+    record(vault, host, dict.fromkeys(read_journals(vault, [host])[host].current, ""))
 
 
-def read_recorded(vault: Vault, hosts: Iterable[str]) -> dict[str, KeyIdsByLocation]:
+def read_journals(vault: Vault, hosts: Iterable[str]) -> dict[str, TokenKeys]:
     """Return the journal of each host."""
-    return {host: _parse_table(table) for host, table in _read_tables(vault, hosts).items()}
-
-
-def read_key_ids(vault: Vault, host: str, identity: str) -> list[str]:
-    """Return the ID of the key with this identity in a host's journal, and that of a key which is replacing it."""
-    key_ids = []
-    for location, members in _read_tables(vault, [host])[host].entries.items():
-        if KeyLocation.parse(location).identity == identity:
-            key_ids += [members.get("key_id"), members.get("next_key_id")]
-    return [key_id for key_id in key_ids if key_id and isinstance(key_id, str)]
-
-
-def has_given_up(vault: Vault, host: str, identity: str) -> bool:
-    """Return whether a host has had a key at the location with this identity, and has none there now."""
-    recorded = read_recorded(vault, [host])[host]
-    key_ids = {key_id for location, key_id in recorded.items() if KeyLocation.parse(location).identity == identity}
-    return key_ids == {""}
-
-
-def _read_tables(vault: Vault, hosts: Iterable[str]) -> dict[str, journal.Table]:
     hosts_by_digest = {notes.hash_host(host): host for host in hosts}
-    tables = journal.read(vault, paths.token_keys, hosts_by_digest)
-    return {hosts_by_digest[digest]: table for digest, table in tables.items()}
-
-
-def find(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str]) -> dict[str, set[str]]:
-    """Return, by key ID, the hosts in service that are known to have the key on a token.
-
-    A host that the inventory lacks counts until it is retired, because it may belong to another inventory.
-    """
-    registered = _read_registered(vault, key_ids)
-    certified = {(note.key_id, note.host) for note in key_notes.read_certificates(vault, key_ids) if note.host}
-    candidates = _list_holders(vault, key_ids, inventory_hosts)
-    candidates.update(registered)
-    candidates.update(host for _key_id, host in certified)
-    for hosts in read_users(vault, key_ids).values():
-        candidates.update(hosts)
-
-    states = host_states.read_all(vault, candidates)
-    in_service = [host for host, state in states.items() if not state.is_out_of_service]
-    tables = _read_tables(vault, in_service)
-    recorded = {host: _parse_table(table) for host, table in tables.items()}
-    expected = location_notes.find_expected_by_host(vault, in_service) if in_service else {}
-    observed = observed_keys.read_all(vault, in_service)
-    replaced = {(note["key_id"], note["host"]) for note in key_notes.read_replacements(vault, key_ids)}
-    signing_ids = {key_id for keys in registered.values() for key_id in keys.values()}
-
-    users: dict[str, set[str]] = {key_id: set() for key_id in key_ids}
-    for host in in_service:
-        held = _list_unrecorded(expected.get(host, {}), recorded[host])
-        held.update(recorded[host].values())
-        held.update(str(members.get("next_key_id")) for members in tables[host].entries.values())
-
-        # No later note withdraws these, so they do not count after a rotation or a rebuild.
-        earlier = _list_unrecorded(registered.get(host, {}), recorded[host])
-        earlier |= _list_unrecorded(list_certified(observed[host]), recorded[host])
-        if not recorded[host] and not observed[host]:  # its locations are unknown, but a signing key stays on its token
-            earlier.update(key_id for key_id in signing_ids if (key_id, host) in certified)
-        if states[host].state != host_states.REBUILT:
-            held.update(key_id for key_id in earlier if (key_id, host) not in replaced)
-
-        for key_id in held.intersection(users):
-            users[key_id].add(host)
-    return users
-
-
-def select_ever_used(vault: Vault, host: str, key_ids: Iterable[str]) -> set[str]:
-    """Return those of the keys that a host has ever recorded, even if it has given them up."""
-    return {key_id for key_id, hosts in read_users(vault, key_ids).items() if host in hosts}
+    journals = {}
+    for digest, table in journal.read(vault, paths.token_keys, hosts_by_digest).items():
+        journals[hosts_by_digest[digest]] = TokenKeys(_parse_table(table), _parse_table(table, "next_key_id"))
+    return journals
 
 
 def select_successors(keys: Iterable[str], locations: Iterable[str]) -> list[str]:
@@ -185,38 +137,6 @@ def is_tracked(location: str) -> bool:
     return can_be_shared(location) and not KeyLocation.parse(location).is_successor
 
 
-def _list_unrecorded(keys: Mapping[str, str], recorded: Collection[str]) -> set[str]:
-    """Return the IDs of those keys on tokens whose locations are not in a host's journal."""
-    matches = spellings.match(keys, recorded)
-    return {key_id for location, key_id in keys.items() if is_tracked(location) and location not in matches}
-
-
-def list_certified(observed: observed_keys.ObservedKeys) -> KeyIdsByLocation:
-    """Return the IDs of the keys whose certificates a run has seen on a host."""
-    return {location: key.certificate.key_id for location, key in observed.items() if key.certificate}
-
-
-def _read_registered(vault: Vault, key_ids: Collection[str]) -> dict[str, KeyIdsByLocation]:
-    """Return, by host, those of the keys that it has registered as signing keys on a token."""
-    registered: dict[str, KeyIdsByLocation] = {}
-    for key_id, host in signing_register.read_hosts(vault, key_ids).items():
-        location = signing_register.find_location(vault, key_id)
-        if can_be_shared(location):
-            registered.setdefault(host, {})[location] = key_id
-    return registered
-
-
-def _list_holders(vault: Vault, key_ids: Collection[str], inventory_hosts: Collection[str]) -> set[str]:
-    """Return the hosts whose location notes may name one of the keys."""
-    archived = {key_id: revisions for key_id, revisions in records.read_valid(vault, key_ids).items() if revisions}
-    if not archived:
-        return set()
-    holders = key_holders.find_candidates(vault, archived, inventory_hosts)
-    for revisions in archived.values():
-        holders.update(revision.host for revision in revisions)
-    return holders
-
-
 def read_users(vault: Vault, key_ids: Iterable[str]) -> dict[str, set[str]]:
     """Return, by key ID, the hosts that have ever recorded the key."""
     users = {}
@@ -232,9 +152,10 @@ def _add_user(vault: Vault, host: str, key_ids: Collection[str]) -> None:
     numbered.add(vault, paths.token_user, dict.fromkeys(unnoted, lambda _number: content))
 
 
-def _parse_table(table: journal.Table) -> KeyIdsByLocation:
+def _parse_table(table: journal.Table, member: str = "key_id") -> dict[str, str]:
+    """Return one member of each entry, by location."""
     keys = {}
     for location, members in table.entries.items():
-        if isinstance(members.get("key_id"), str):
-            keys[location] = members["key_id"]
+        if isinstance(members.get(member), str):
+            keys[location] = members[member]
     return keys

@@ -23,7 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultRolledBack,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states, token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 
 SHARED = "it is also in use on mail2"
@@ -97,7 +99,7 @@ def forget_users(site, *prefixes):
 
 def find_users(site, key_id):
     with closing(site.open_vault()) as vault:
-        return token_users.find(vault, [key_id], site.host.hosts)[key_id]
+        return holders.find_token_users(KeyEvidence(vault, [key_id]), site.host.hosts)[key_id]
 
 
 def test_absent_key_is_destroyed_by_its_last_user(first):

@@ -12,7 +12,6 @@ import pytest
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.shared_keys import Sharers, find_sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     host_states,
     key_holders,
@@ -20,6 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     location_notes,
     notes,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.holders import Sharers, find_sharers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import CountingVault
@@ -79,7 +80,7 @@ def build_old_notes(host: str, count: int) -> Iterator[tuple[str, bytes]]:
 
 def count_requested(vault: CountingVault, key_id: str, hosts: list[str]) -> int:
     vault.requested = 0
-    assert find_sharers(vault, "mail1", [key_id], hosts) == {key_id: Sharers(("mail2",), ())}
+    assert find_sharers(KeyEvidence(vault, [key_id]), "mail1", hosts) == {key_id: Sharers(("mail2",), ())}
     return vault.requested
 
 
@@ -93,15 +94,15 @@ def test_a_second_host_is_found_in_the_vaults_of_all_releases(scene: story.Scene
     key_holders.index_hosts(upgraded, FLEET)
 
     for vault in (current, released, upgraded):
-        assert find_sharers(vault, "mail1", [key_id, "0" * 64], FLEET) == {key_id: Sharers(("mail2",), ())}
-        assert find_sharers(vault, "mail2", [key_id], FLEET) == {key_id: Sharers(("mail1",), ())}
-        assert find_sharers(vault, "mail1", [key_id], ["mail1", "h1"]) == {}
+        assert find_sharers(KeyEvidence(vault, [key_id, "0" * 64]), "mail1", FLEET) == {key_id: Sharers(("mail2",), ())}
+        assert find_sharers(KeyEvidence(vault, [key_id]), "mail2", FLEET) == {key_id: Sharers(("mail1",), ())}
+        assert find_sharers(KeyEvidence(vault, [key_id]), "mail1", ["mail1", "h1"]) == {}
 
 
 def test_the_records_tell_if_the_vault_has_no_location_notes(scene: story.Scene) -> None:
     key_id = share_key(scene, "copy")
     vault = copy_vault(scene, without=("places/",))
-    assert find_sharers(vault, "mail1", [key_id], FLEET) == {key_id: Sharers(("mail2",), ())}
+    assert find_sharers(KeyEvidence(vault, [key_id]), "mail1", FLEET) == {key_id: Sharers(("mail2",), ())}
     assert not vault.list("places/")
 
 
@@ -110,16 +111,19 @@ def test_a_host_that_has_rotated_the_key_counts_until_it_is_retired(scene: story
     first = scene.machine("mail1")
     rotate(scene, first)
     replaced = {key_id: Sharers((), ("mail1",))}
-    assert find_sharers(copy_vault(scene, without=(paths.REPLACED_KEYS,)), "mail2", [key_id], FLEET) == replaced
+    assert (
+        find_sharers(KeyEvidence(copy_vault(scene, without=(paths.REPLACED_KEYS,)), [key_id]), "mail2", FLEET)
+        == replaced
+    )
 
     old_key = {"key": str(first.folder / f"mail.key.{key_id[:16]}"), "state": "absent", "destroy_unarchived": True}
     first.run("private_key", keys=[old_key])
     vault = copy_vault(scene)
-    assert find_sharers(vault, "mail2", [key_id], FLEET) == replaced
+    assert find_sharers(KeyEvidence(vault, [key_id]), "mail2", FLEET) == replaced
 
     for state in (host_states.RETIRED, host_states.REBUILT):
         host_states.add(vault, "mail1", state, "a test")
-        assert find_sharers(vault, "mail2", [key_id], FLEET) == {}
+        assert find_sharers(KeyEvidence(vault, [key_id]), "mail2", FLEET) == {}
 
 
 def test_a_host_that_has_removed_the_key_is_no_sharer(scene: story.Scene) -> None:
@@ -127,7 +131,7 @@ def test_a_host_that_has_removed_the_key_is_no_sharer(scene: story.Scene) -> Non
     second = scene.machine("mail2")
     item = {"key": str(second.folder / "mail.key"), "state": "absent", "destroy_unarchived": True}
     second.run("private_key", keys=[item])
-    assert find_sharers(copy_vault(scene), "mail1", [key_id], FLEET) == {}
+    assert find_sharers(KeyEvidence(copy_vault(scene), [key_id]), "mail1", FLEET) == {}
 
 
 def test_all_rotations_of_a_key_that_is_not_archived_are_found() -> None:
@@ -136,7 +140,7 @@ def test_all_rotations_of_a_key_that_is_not_archived_are_found() -> None:
     for host in hosts:
         key_notes.add_replacements(vault, host, [{"key": "/k", "old_key_id": "5" * 64, "key_id": "6" * 64}])
     key_notes.add_replacements(vault, "h1", [{"key": "/k", "old_key_id": "6" * 64, "key_id": "7" * 64}])
-    assert find_sharers(vault, "mail1", ["5" * 64], hosts) == {"5" * 64: Sharers((), tuple(hosts))}
+    assert find_sharers(KeyEvidence(vault, ["5" * 64]), "mail1", hosts) == {"5" * 64: Sharers((), tuple(hosts))}
 
 
 def test_the_cost_depends_neither_on_the_fleet_nor_on_its_history(scene: story.Scene) -> None:
@@ -161,4 +165,4 @@ def test_a_summary_does_not_hide_a_shared_key(scene: story.Scene) -> None:
     for number in range(20):
         location_notes.record_changes(vault, "mail2", {"/other.key": f"{number:064x}"}, {})
     assert vault.list("places/summary/")
-    assert find_sharers(vault, "mail1", [key_id], FLEET) == {key_id: Sharers(("mail2",), ())}
+    assert find_sharers(KeyEvidence(vault, [key_id]), "mail1", FLEET) == {key_id: Sharers(("mail2",), ())}

@@ -1,0 +1,141 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Answer which keys a host claims to have or to have had, and where. holders.py answers by key.
+
+These answers may report a key as lost, or keep one. They never select a key for a ban or a revocation: that takes a
+proof (proven_keys.py). Only ``release_all`` writes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    key_notes,
+    location_notes,
+    observed_keys,
+    signing_register,
+    token_users,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import (
+    KnownCertificate,
+    Replacement,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.token_users import TokenKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_CA_USAGE = "certificate_signing"
+
+
+def find_archived_keys(vault: Vault, hosts: Collection[str]) -> dict[str, dict[str, str]]:
+    """Return, for exactly these hosts and by location, the IDs of the archived keys that they should have."""
+    expected = location_notes.find_expected_by_host(vault, hosts)
+    return {host: expected.get(host, {}) for host in hosts}
+
+
+def find_token_keys(vault: Vault, host: str) -> TokenKeys:
+    """Return the keys that a host has recorded on tokens, and the locations there that it has given up."""
+    return token_users.read_journals(vault, [host])[host]
+
+
+def list_certificates(vault: Vault, host: str) -> list[KnownCertificate]:
+    """Return every certificate that was ever observed on a host. It need not have had their keys."""
+    return key_notes.read_certificates(vault, (), host)
+
+
+def find_rotations(vault: Vault, host: str, key_ids: Collection[str]) -> dict[str, Replacement]:
+    """Return, by key ID, the rotations that have replaced any of these keys on a host."""
+    return key_notes.read_own_replacements(vault, host, key_ids)
+
+
+def follow_rotations(vault: Vault, host: str, key_id: str) -> str:
+    """Follow a host's rotations from a key, and return the ID of the key to which they lead."""
+    visited = set()
+    while key_id not in visited:
+        visited.add(key_id)
+        rotations = find_rotations(vault, host, [key_id])
+        if rotations:
+            key_id = rotations[key_id].successor
+    return key_id
+
+
+def find_last_token_keys(
+    vault: Vault, host: str, usages: Mapping[str, str | None], declared: Collection[str]
+) -> dict[str, str]:
+    """Return, by location on a token, the ID of the key that the host last had there and has not given up.
+
+    The host's journal decides. For keys that an earlier release generated, the signing register has those of CAs, and
+    the recorded certificates have others.
+
+    Args:
+        usages: The declared usage of each location in question.
+        declared: All declared locations of the host.
+    """
+    known = _select(find_token_keys(vault, host).current, declared)
+    unrecorded_usages = [usage for location, usage in usages.items() if location not in known]
+    if unrecorded_usages and not standing.read_host(vault, host).is_rebuilt:
+        earlier = _select(_read_certified(vault, host), declared)
+        if _CA_USAGE in unrecorded_usages:
+            earlier.update(_select(_read_registered_ca_keys(vault, host), declared))
+        known = {**earlier, **known}
+    return {location: known[location] for location in usages if known.get(location)}
+
+
+def find_last_ca_files(vault: Vault, host: str, key_paths: Iterable[str]) -> dict[str, str]:
+    """Return, by path, the ID of the CA's key that the host last had in each file, unless it was removed on purpose."""
+    observed = observed_keys.read_all(vault, [host])[host]
+    recorded_paths = [path for path in key_paths if path in observed]
+    known = observed_keys.list_certified(observed)
+    # A run that finds the key missing forgets its certificate. Only then is the whole register read.
+    if any(path not in known for path in recorded_paths):
+        known = {**_read_registered_ca_keys(vault, host), **known}
+    return {path: known[path] for path in recorded_paths if known.get(path)}
+
+
+def list_used_stores(vault: Vault, host: str, expected: Iterable[str]) -> frozenset[str]:
+    """Return the identities of the tokens on which a host should have keys. ``expected`` locates the archived ones."""
+    locations = [location for location, key_id in find_token_keys(vault, host).current.items() if key_id]
+    locations += expected
+    locations += _read_certified(vault, host)
+    return frozenset(KeyLocation.parse(location).store_identity for location in locations)
+
+
+def release_all(vault: Vault, host: str) -> None:
+    """Empty the vault's lists of the keys that a host should have, so that none is later reported as lost or in use."""
+    token_users.release_all(vault, host)
+    expected = location_notes.find_expected(vault, host)
+    location_notes.record_changes(vault, host, dict.fromkeys(expected, ""), expected)
+
+
+def _read_certified(vault: Vault, host: str) -> dict[str, str]:
+    return observed_keys.list_certified(observed_keys.read_all(vault, [host])[host])
+
+
+def _select(key_ids: Mapping[str, str], declared: Iterable[str]) -> dict[str, str]:
+    """Return the key IDs of the declared locations, from those by stored location."""
+    return {location: key_ids[stored] for location, stored in spellings.match(declared, key_ids).items()}
+
+
+def _read_registered_ca_keys(vault: Vault, host: str) -> dict[str, str]:
+    """Return, by location, the ID of the host's latest CA key; empty if it was removed on purpose."""
+    key_ids = {}
+    for entry in sorted(signing_register.iterate_proven(vault, host), key=lambda entry: entry.created):
+        if entry.usage == _CA_USAGE:
+            key_ids[entry.place] = entry.key_id
+    if not key_ids:
+        return {}
+
+    successors = {note.key_id: note.successor for note in key_notes.read_replacements(vault, (), host)}
+    removed = location_notes.find_removed_keys(vault)
+    latest = {}
+    for location, registered_id in key_ids.items():
+        key_id = registered_id
+        while key_id in successors:
+            key_id = successors.pop(key_id)
+        latest[location] = "" if (host, key_id) in removed else key_id
+    return latest

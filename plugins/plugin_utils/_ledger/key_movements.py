@@ -1,0 +1,109 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find in the event log which keys were exported, recovered, removed or destroyed. No note records that for all keys.
+
+The whole log is read, and its signatures are not verified.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    host_states,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: The action under which a retirement is logged.
+RETIREMENT_ACTION = "retire_host"
+_PAGE_SIZE = 200
+
+
+@dataclass(frozen=True)
+class Movements:
+    """The IDs of the keys that have arrived on one host or left it.
+
+    Attributes:
+        recovered: It has ever recovered them.
+        erased: A removal or a rotation has ever erased them there.
+        removed: They were removed while it was not retired, and were not recovered afterwards.
+        removed_in_retirement: They were removed while it was retired.
+    """
+
+    recovered: frozenset[str]
+    erased: frozenset[str]
+    removed: frozenset[str]
+    removed_in_retirement: frozenset[str]
+
+
+@dataclass(frozen=True)
+class History:
+    """The keys that any host has ``exported``, and the movements on each of the ``hosts`` in question."""
+
+    exported: frozenset[str]
+    hosts: Mapping[str, Movements]
+
+
+def format_event_prefix(host: str, state: str) -> str:
+    """Return the start of the log message that a host has a new state, such as ``host web1 is retired: ``."""
+    return f"host {host} is {state}: "
+
+
+def read(vault: Vault, hosts: Iterable[str]) -> History:
+    """Return the history of these hosts' keys, from one pass over the log."""
+    exported: set[str] = set()
+    events_by_host: dict[str, list[Event]] = {host: [] for host in hosts}
+    for event in _walk_successful_events(vault):
+        if event.action == "export":
+            exported |= _select_keys(event)
+        elif event.action == RETIREMENT_ACTION:  # only its detail names the retired host
+            for events in events_by_host.values():
+                events.append(event)
+        elif event.host in events_by_host:
+            events_by_host[event.host].append(event)
+    return History(frozenset(exported), {host: _trace(host, events) for host, events in events_by_host.items()})
+
+
+def _trace(host: str, events: Iterable[Event]) -> Movements:
+    """Return the result of a host's own events and of all retirements, oldest first."""
+    recovered: set[str] = set()
+    erased: set[str] = set()
+    removed: set[str] = set()
+    removed_in_retirement: set[str] = set()
+    is_retired = False
+    for event in events:
+        if _reports_state(event, host, host_states.RETIRED):
+            is_retired = True
+        elif _reports_state(event, host, host_states.REBUILT):
+            is_retired = False
+        elif event.action == "provision":
+            key_ids = _select_keys(event, "removed: ")
+            erased |= key_ids
+            gone = removed_in_retirement if is_retired else removed
+            gone.update(key_ids)
+        elif event.action == "rotate":
+            erased |= _select_keys(event, "destroyed: ")
+        elif event.action == "recover":
+            recovered |= _select_keys(event)
+            removed -= _select_keys(event)
+    return Movements(frozenset(recovered), frozenset(erased), frozenset(removed), frozenset(removed_in_retirement))
+
+
+def _reports_state(event: Event, host: str, state: str) -> bool:
+    return event.action == RETIREMENT_ACTION and event.detail.startswith(format_event_prefix(host, state))
+
+
+def _select_keys(event: Event, detail_prefix: str = "") -> set[str]:
+    return {key_id for key_id, detail in event.keys if detail.startswith(detail_prefix)}
+
+
+def _walk_successful_events(vault: Vault) -> Iterable[Event]:
+    contents = (content for _path, content in paging.walk_objects(vault, paths.EVENTS, _PAGE_SIZE))
+    return (event for event in event_statement.parse_all(contents) if event.outcome == "success")

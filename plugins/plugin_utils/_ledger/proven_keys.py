@@ -1,0 +1,71 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find all keys whose possession a host has proven. Only these may be banned or revoked because of that host.
+
+The vault has no index by host, so each question reads the whole signing register, and takes all archived keys.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from itertools import chain
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, RecoveryError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    signing_register,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives, KeyEvidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_PAGE_SIZE = 1000
+
+
+def list_proven(vault: Vault, archives: Archives, host: str) -> frozenset[str]:
+    """Return the keys that a host has archived, registered as signing keys, or signed recovery requests with."""
+    proven = {record.key_id for record in chain.from_iterable(archives.values()) if record.host == host}
+    proven |= signing_register.find_proven_by(vault, _list_names(vault, paths.SIGNING), host)
+    return frozenset(proven).union(_iterate_requester_keys(vault, host))
+
+
+def list_claimed_on_tokens(vault: Vault, archives: Archives, host: str) -> frozenset[str]:
+    """Return the archived or registered keys of any host that this one has ever claimed to have on a token."""
+    evidence = KeyEvidence(vault, [*archives, *_list_names(vault, paths.SIGNING)])
+    return frozenset(key_id for key_id, hosts in evidence.token_claimants.items() if host in hosts)
+
+
+def list_proving_hosts(vault: Vault, archives: Archives) -> frozenset[str]:
+    """Return the hosts that have archived a key or registered a signing key."""
+    archiving = frozenset(record.host for record in chain.from_iterable(archives.values()))
+    return archiving | signing_register.find_hosts_with_proof(vault, _list_names(vault, paths.SIGNING))
+
+
+def has_proof_or_claim(vault: Vault, archives: Archives, host: str) -> bool:
+    """Return whether the vault knows any key of a host. One that only had copies of signing keys has proven none."""
+    return bool(
+        list_proven(vault, archives, host)
+        or holdings.list_certificates(vault, host)
+        or holdings.find_token_keys(vault, host).current
+    )
+
+
+def _iterate_requester_keys(vault: Vault, host: str) -> Iterator[str]:
+    request_paths = map(paths.recovery_request, _list_names(vault, paths.REQUESTS))
+    for path, content in paging.read_each(vault, request_paths, _PAGE_SIZE):
+        with contextlib.suppress(FormatError, RecoveryError):  # the status report lists invalid recovery requests
+            request_id = path.partition("/")[2]
+            recovery_request = request_statement.verify(content, request_id)
+            if recovery_request.host == host:
+                yield key_id_of_certificate(recovery_request.requester_certificate)
+
+
+def _list_names(vault: Vault, prefix: str) -> list[str]:
+    """Return the names of the vault objects directly under a top-level path prefix, such as ``signing/``."""
+    return [path.removeprefix(prefix) for path in paging.walk_paths(vault, prefix) if path.count("/") == 1]
