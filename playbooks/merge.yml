@@ -26,7 +26,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault_copy is defined or keyops_accept_rollback is defined or keyops_accept_new_vault is defined
+          - keyops_vault_copy is defined or keyops_accept_rollback is defined or keyops_accept_new_vault is defined or keyops_dismiss_bans is defined
         fail_msg: Set keyops_vault_copy (the file that an agent has sent back), keyops_accept_rollback or keyops_accept_new_vault.
         quiet: true
 
@@ -38,11 +38,12 @@
         copy: "{{ keyops_vault_copy | default(omit) }}"
         accept_rollback: "{{ keyops_accept_rollback | default(omit) }}"
         accept_new_vault: "{{ keyops_accept_new_vault | default(omit) }}"
+        dismiss_bans: "{{ keyops_dismiss_bans | default(omit) }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
       register: __keyops_merged
 
-    - name: List the keys
+    - name: List what was restored, and what was not
       ansible.builtin.debug:
         msg: "{{ __keyops_merged.summary }}"
       when: __keyops_merged.summary | length > 0

@@ -15,9 +15,9 @@ description:
   - Agents whose machines cannot reach the vault work with a copy of its file. This module adds the statements that they
     signed there, such as handovers, approvals and proofs, to the vault. The vault can remain in use in the meantime.
   - The copy may also be a deposit from which an escrow agency has released keys.
-  - After a restore from backup, merging a newer copy restores holds and destruction marks. Its bans, freezes,
-    departures, host states and revocation notes are unsigned, and are restored only together with O(accept_rollback),
-    or with O(accept_new_vault) if the copy has another event log. Otherwise a warning names them.
+  - After a restore from backup, merging a newer copy restores holds and destruction marks. Its archives, bans and other
+    notes cannot be verified. They are restored only together with O(accept_rollback), or with O(accept_new_vault) if
+    the copy has another event log. RV(not_restored) names every object that stays in the copy.
   - A handover or takeover is skipped with a warning if it names a revision of a record that the vault lacks, or that
     differs there. The agents then repeat their steps.
   - Events that exist only in the copy are stored unchanged, separately from the vault's own log. One new event records
@@ -27,7 +27,7 @@ description:
     not changed.
 options:
   copy:
-    description: Path of the copy on the controller, a SQLite vault. Required unless something is accepted.
+    description: Path of the copy on the controller, a SQLite vault. Required unless something is accepted or dismissed.
     type: path
   accept_new_vault:
     description:
@@ -42,7 +42,17 @@ options:
       - Why the vault was restored from a backup. The reason is logged, and the controller stops expecting the lost
         events, so keys can be destroyed again. Give a newer copy with it, or place the lost holds again.
       - It also vouches for O(copy), whose bans become permanent. Do not combine it with a copy that others have had.
+      - It does not vouch for the copy if this controller remembers heads of the log, misses none, and no rollback was
+        accepted since the two logs diverged.
     type: str
+  dismiss_bans:
+    description:
+      - The IDs of keys whose bans a merge has seen during a rollback and has not restored, and that are not wanted.
+        Until then, such a ban fails the playbook C(status). A ban that the vault has is never lifted.
+    type: list
+    elements: str
+    default: []
+    version_added: 1.3.0
 extends_documentation_fragment:
   - keyops.lifecycle.recovery_groups
   - keyops.lifecycle.vault
@@ -82,6 +92,43 @@ results:
       description: Number of statements added.
       type: int
       returned: success
+restored:
+  description: One item per kind of object that was restored.
+  returned: success
+  type: list
+  elements: dict
+  version_added: 1.3.0
+  contains:
+    kind:
+      description: The kind, such as V(record), V(ban) or V(signing_key).
+      type: str
+      returned: success
+    count:
+      description: Number of the copy's objects.
+      type: int
+      returned: success
+not_restored:
+  description: The objects of the copy that were not restored, or only in part. One item per kind and reason.
+  returned: success
+  type: list
+  elements: dict
+  version_added: 1.3.0
+  contains:
+    kind:
+      description: As RV(restored[].kind), or V(unknown).
+      type: str
+      returned: success
+    reason:
+      description: >-
+        V(untrusted), V(rejected), V(collision), V(diverged), V(destroyed), V(revived), V(signing_key), V(deposit),
+        V(superseded), V(repeat), V(local) or V(unknown). The guide to restoring a backup explains them.
+      type: str
+      returned: success
+    paths:
+      description: Paths of the objects in the copy.
+      type: list
+      elements: str
+      returned: success
 rejected:
   description: >-
     Paths of the objects in the copy that failed verification and were not merged. The playbook fails if there are any.
@@ -114,6 +161,7 @@ ARGUMENT_SPEC = {
     "copy": {"type": "path"},
     "accept_rollback": {"type": "str"},
     "accept_new_vault": {"type": "str"},
+    "dismiss_bans": {"type": "list", "elements": "str", "default": []},
 }
 
 

@@ -290,8 +290,8 @@ def test_only_the_loader_loads_certificates() -> None:
     assert find_files_with(r"\bInvalidVersion\b") == {"x509_loading.py", "crl_import.py"}  # CRLs have versions too
 
 
-def test_only_one_file_spells_vault_paths() -> None:
-    assert find_files_with(rf"""["']({"|".join(paths.PREFIXES)})/""") == {"paths.py"}
+def test_only_the_builders_and_the_catalogue_spell_vault_paths() -> None:
+    assert find_files_with(rf"""["']({"|".join(paths.PREFIXES)})/""") == {"paths.py", "kinds.py"}
     assert find_files_with(r"\bpaths\.[A-Z_]+( \+|\})") == set()
 
 

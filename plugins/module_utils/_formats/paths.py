@@ -38,6 +38,7 @@ DISK_SLOTS = "freezes/disk/"
 ALARMS = "freezes/alarm/"
 DEPARTED_KEYS = "freezes/departed/"
 KEY_OWNERS = "signing/owner/"
+RETIRED_REVISIONS = "destroyed/revision/"
 MERGED_LOGS = "deposits/log/"
 
 #: Every top-level prefix, in the order in which objects may appear: no object comes before one that it refers to or
@@ -377,7 +378,7 @@ def retired_revision(key_id: str, number: int) -> str:
 
     ``number`` is the version of the key's metadata that lists these shares.
     """
-    return f"destroyed/revision/{key_id}/{number}"
+    return f"{RETIRED_REVISIONS}{key_id}/{number}"
 
 
 def retirement_wait(decision_id: str) -> str:

@@ -16,6 +16,7 @@ class Options(RecoveryGroupOptions):
     copy: str | None
     accept_rollback: str | None
     accept_new_vault: str | None
+    dismiss_bans: list[str]
 
 
 class Row(TypedDict):
@@ -26,11 +27,29 @@ class Row(TypedDict):
     statements: int
 
 
+class RestoredRow(TypedDict):
+    """The number of restored objects of one kind."""
+
+    kind: str
+    count: int
+
+
+class OmittedRow(TypedDict):
+    """The objects of one kind that were not restored for one reason."""
+
+    kind: str
+    reason: str
+    paths: list[str]
+
+
 class Result(TypedDict):
     """The return values of vault_merge."""
 
     changed: bool
     results: list[Row]
+    restored: list[RestoredRow]
+    not_restored: list[OmittedRow]
     rejected: list[str]
+    left: list[str]
     summary: list[str]
     warnings: list[str]

@@ -74,16 +74,6 @@ def add_note(vault: Vault, key_ids: Iterable[str], note: RequestNote) -> None:
     numbered.add(vault, paths.disk_request, dict.fromkeys(unnoted, lambda _number: content))
 
 
-def list_unmerged_notes(copy: Vault, vault: Vault) -> list[tuple[str, RequestNote]]:
-    """Return the notes that only a copy of the vault has, each with its key ID."""
-    key_ids = sorted({path.split("/")[2] for path in copy.list(paths.DISK_REQUESTS)})
-    stored = _read_notes(vault, key_ids)
-    unmerged: list[tuple[str, RequestNote]] = []
-    for key_id, copy_notes in _read_notes(copy, key_ids).items():
-        unmerged.extend((key_id, note) for note in copy_notes if note not in stored[key_id])
-    return unmerged
-
-
 def _find_releases(vault: Vault, key_ids: Iterable[str]) -> dict[str, Release]:
     notes_by_key = _read_notes(vault, key_ids)
     requested_ids = [key_id for key_id, key_notes in notes_by_key.items() if key_notes]

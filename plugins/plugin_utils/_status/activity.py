@@ -44,7 +44,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests, vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import kinds, lost_bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     alarms,
     current_revisions,
@@ -101,18 +101,25 @@ def read_events(vault: Vault) -> list[Event]:
 
 def read_events_and_index(vault: Vault) -> tuple[list[Event], event_index.EventIndex]:
     """Return the result of ``read_events``, and an index of the log that makes the next call faster if it is stored."""
-    # The name omits the notes of the policy. Release 1.1.0 wrote none, so its index is complete and stays valid.
+    # The name omits the notes of the policy and of lost bans. A release that wrote none has a complete index.
     selection = event_index.Selection(" ".join([*ACTIONS, "alarm"]), _may_be_needed, _is_needed)
     return event_index.read_selected(vault, selection)
 
 
 def _may_be_needed(content: bytes) -> bool:
     """Return whether the status report may need the log event with these bytes, without parsing it."""
-    return content.startswith(_EVENT_PREFIXES) or alarms.may_be_alarm(content) or _POLICY_MARKER in content
+    if content.startswith(_EVENT_PREFIXES) or _POLICY_MARKER in content:
+        return True
+    return alarms.may_be_alarm(content) or lost_bans.may_be_noted(content)
 
 
 def _is_needed(event: Event) -> bool:
-    return event.action in ACTIONS or event.outcome == "alarm" or policy_notes.is_noted_request(event)
+    return (
+        event.action in ACTIONS
+        or event.outcome == "alarm"
+        or policy_notes.is_noted_request(event)
+        or lost_bans.is_noted(event)
+    )
 
 
 def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import lost_bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
@@ -87,7 +88,7 @@ def read_status(
         "format": FORMAT,
         "time": times.format_time(times.now()),
         "vault": vault.address,
-        "stale": _explain_stale_vault(vault),
+        "stale": _explain_stale_vault(vault) or lost_bans.explain(vault, events),
         "counts": _count_keys_by_state(archived, len(survey.keys)),
         "certificates": certificates or certificate_states.read_report(vault, hosts, events).summary,
         "disks": disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),

@@ -2,18 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Merge the statements that agents have signed in a copy of the vault into the vault, which was in use meanwhile.
+"""Merge a copy into the vault, and accept a rollback or a new vault.
 
-A statement is merged if its path ends with an agent's ID and a number, and that agent has signed it. If the vault has
-a different statement under that number, it gets the next free number. A statement that a decision has since destroyed
-is not restored, and one for revisions that the vault lacks is skipped (see diverged_handovers.py). Readers verify the
-content of statements, as always.
-
-The events, legal holds and destruction marks that only the copy has are merged too (see merged_history.py), and
-so are its notes about requests for disk keys.
-
-Bans, freezes and other notes about incidents are unsigned (see lost_incidents.py). They are restored only if the same
-call accepts a rollback, by which the operator vouches for the copy. Otherwise a warning names them.
+1. Decide whether the operator vouches for the copy, and plan the merge (_ledger/merge.py). A copy with an object that
+   fails verification is not trusted, and nothing is accepted with it.
+2. During a known rollback, log the bans that are not restored. They fail the status.
+3. Log the merge, and then restore the objects.
+4. Accept last, so that a killed run leaves a vault that is still known to be stale.
 """
 
 from __future__ import annotations
@@ -22,24 +17,28 @@ import os
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import chain, islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, SignatureInvalid
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import vault_merge as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import diverged_handovers, merged_history
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import lost_incidents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import current_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import (
+    merge_report,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import lost_bans, merge
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    bans,
+    destroyed_archives,
+    records,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Merge
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging import archive_rules, trust
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.comparison import Comparison
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import Reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging, thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import rename_option_in_errors
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -50,12 +49,6 @@ _AFTER_ROLLBACK = (
     "Approved destructions can be carried out again: compare decisions and holds in the status first. Repeat each run "
     "of compromise and retire_host since the backup, unless a newer copy has restored its result."
 )
-#: The vault prefixes under which agents store their signed statements.
-_STATEMENT_PREFIXES = (paths.APPROVALS, paths.UNFREEZE_APPROVALS)
-#: The number of statements in memory at once. Some have half a megabyte.
-_PAGE_SIZE = 8
-#: The number of lost notes that a message names. The summary names all.
-_MAX_NAMED_LOSSES = 5
 
 
 @dataclass
@@ -66,36 +59,6 @@ class _Agent:
     certificates: set[bytes] = field(default_factory=set)
 
 
-@dataclass(frozen=True)
-class _StoredSeries:
-    """The state of one numbered series of statements in the vault.
-
-    Attributes:
-        names: Every path that the series ever had, including those of destroyed statements.
-        digests: The digests of the statements that still exist.
-    """
-
-    names: frozenset[str]
-    digests: frozenset[str]
-
-
-@dataclass
-class _MissingStatements:
-    """The statements that the copy has and the vault lacks.
-
-    Attributes:
-        new: The paths of the statements to merge, ordered by series and number.
-        unsigned: The paths of the statements that no known agent has signed.
-        diverged: The paths of the handovers and takeovers that depend on revisions that the vault lacks.
-        destroyed: The number of statements whose paths were destroyed in the vault.
-    """
-
-    new: list[str] = field(default_factory=list)
-    unsigned: list[str] = field(default_factory=list)
-    diverged: set[str] = field(default_factory=set)
-    destroyed: int = 0
-
-
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Add to the vault (the key archive's store) what was written only to an SQLite copy of it.
 
@@ -104,22 +67,29 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """
     copy_path = task.params["copy"]
     reasons = _read_reasons(task.params)
-    if not copy_path and not reasons:
-        raise OptionError("copy: is required, unless accept_rollback or accept_new_vault is given")
+    dismissals = task.params["dismiss_bans"]
+    if not copy_path and not reasons and not dismissals:
+        raise OptionError("copy: is required, unless accept_rollback, accept_new_vault or dismiss_bans is given")
     if copy_path and not os.path.isabs(copy_path):
         raise OptionError("copy: is not an absolute path")
 
-    result: protocol.Result = {"changed": False, "results": [], "rejected": [], "summary": [], "warnings": []}
+    lost_bans.require_known(task.vault, dismissals)
+
+    result = protocol.Result(
+        changed=False, results=[], restored=[], not_restored=[], rejected=[], left=[], summary=[], warnings=[]
+    )
     if copy_path:
         with rename_option_in_errors("copy"):
             copy = open_vault({"backend": "sqlite", "path": copy_path}, check_mode=True, may_create=False)
         with copy:
-            result = _merge_copy(task, copy)
-            _restore_incidents(task, copy, {} if result["rejected"] else reasons, result)
+            result = _merge_copy(task, copy, reasons)
 
     if result["rejected"]:
         reasons = {}
-    for option, reason in reasons.items():
+    for key_id in lost_bans.dismiss(task.vault, task.log, dismissals):
+        result["changed"] = True
+        result["summary"].append(f"{'Would be dismissed' if task.check_mode else 'Dismissed'}: ban of key {key_id}")
+    for option, reason in reasons.items():  # 4
         accept = _ACCEPTANCES[option]
         changed, summary_line = accept(task, reason)
         result["changed"] |= changed
@@ -127,61 +97,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     if acceptances.ROLLBACK not in reasons:
         result["warnings"] += known_heads.list_warnings(task.vault)
-    return {**result, "left": _list_remaining_steps(result["rejected"])}
-
-
-def _restore_incidents(
-    task: ControllerTask[protocol.Options], copy: Vault, reasons: Mapping[str, str], result: protocol.Result
-) -> None:
-    """Restore the notes about incidents if the operator vouches for the copy, and name each of them in ``result``."""
-    losses = lost_incidents.find(copy, task.vault)
-    if not losses:
-        return
-
-    # A rollback does not explain a copy with another log, which may be a different vault's file given by mistake.
-    first_event = [paths.event(1)]
-    is_same_log = copy.read(first_event) == task.vault.read(first_event)
-    option = acceptances.ROLLBACK if is_same_log else acceptances.NEW_VAULT
-    is_trusted = option in reasons
-
-    descriptions = [loss.description for loss in losses]
-    if is_trusted:
-        if not task.check_mode:
-            detail = f"restored {len(losses)} note(s) about incidents from a copy: {reasons[option]}"
-            task.log.write("merge", "success", [("", description) for description in descriptions], detail)
-            lost_incidents.restore(copy, task.vault, losses)
-        label = "Would be restored" if task.check_mode else "Restored"
-        result["changed"] = True
-        result["summary"] += [f"{label}: {description}" for description in descriptions]
-        return
-
-    result["summary"] += [f"NOT restored: {description}" for description in descriptions]
-    result["warnings"].append(_explain_losses(losses, option))
-
-
-def _explain_losses(losses: Sequence[lost_incidents.Loss], option: str) -> str:
-    """Return the message about notes that were not restored. ``option`` is the one that vouches for the copy."""
-    examples = join_first([loss.description for loss in losses], _MAX_NAMED_LOSSES)
-    variable = f"keyops_{option}"
-    restore = offer(f"repeat this command with -e {variable}=REASON", "repeat", **{variable: "REASON"})
-    origin = "this vault's newer file" if option == acceptances.ROLLBACK else "the vault that this one replaces"
-    return (
-        f"{len(losses)} note(s) about incidents are only in the copy, and were not restored: {examples}. They are "
-        f"unsigned, and a ban is permanent. If the copy is {origin} and has stayed in your custody, {restore}. "
-        "Otherwise find out who changed the copy, and repeat only the runs that your own records confirm."
-    )
-
-
-def _list_remaining_steps(rejected: Sequence[str]) -> list[str]:
-    """Return what to do about the statements that were not merged, if there are any."""
-    if not rejected:
-        return []
-    problem = f"{len(rejected)} statement(s) in the copy were not merged, such as {rejected[0]}"
-    remedy = (
-        "Add the successor to keyops_recovery_groups and run merge again; if there is none, find out who changed the "
-        "copy."
-    )
-    return [f"{problem}: no known agent has signed them. {offer(remedy, 'investigate')}"]
+    return dict(result)
 
 
 def _read_reasons(params: protocol.Options) -> dict[str, str]:
@@ -238,57 +154,77 @@ def _accept_new_vault(task: ControllerTask[protocol.Options], reason: str) -> tu
 _ACCEPTANCES = {acceptances.ROLLBACK: _accept_rollback, acceptances.NEW_VAULT: _accept_new_vault}
 
 
-def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault) -> protocol.Result:
-    """Add to the vault what only its copy has, except in check mode, and return the module's result.
+def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault, reasons: Mapping[str, str]) -> protocol.Result:
+    """Add to the vault what only its copy has, except in check mode, and return the module's result."""
+    origin = trust.examine(copy, task.vault)  # 1
+    both, agents = _compare(task, copy, origin.is_trusted(reasons))
+    plan = merge.plan(both)
+    if both.is_trusted and plan.list_omitted(Reason.REJECTED):
+        both, agents = _compare(task, copy, is_trusted=False)
+        plan = merge.plan(both)
 
-    That covers the recovery agents' signed approvals and other messages, log events, legal holds, and the markers which
-    record that an archived key was destroyed.
-    """
-    agents = _list_agents(task)
-    statements = _find_missing_statements(copy, task.vault, agents)
-    counts_by_agent = Counter(path.split("/")[-2] for path in statements.new)
-    retention = merged_history.find_retention_changes(copy, task.vault)
-    key_states = _describe_key_states(retention)
-    event_objects = merged_history.pack_diverged_events(copy, task.vault)
-    disk_notes = released_disk_keys.list_unmerged_notes(copy, task.vault)
+    has_lost_bans = False
+    if origin.is_rollback_known:  # 2
+        ban_paths = [path for path in plan.list_omitted(Reason.UNTRUSTED) if path.startswith(paths.BANS)]
+        has_lost_bans = lost_bans.record(task.vault, task.log, [path.removeprefix(paths.BANS) for path in ban_paths])
 
-    changed = bool(statements.new or event_objects or key_states or disk_notes)
-    if changed and not task.check_mode:
-        # The event is written first, as for an approval.
+    counts_by_agent = Counter(path.split("/")[-2] for path in plan.list_restored(Merge.STATEMENT))
+    decision_ids = destroyed_archives.read_decision_ids(copy, _list_key_ids(plan, Merge.DESTRUCTION))
+    key_states = dict.fromkeys(_list_key_ids(plan, Merge.HOLD), "holds from the copy")
+    for key_id, decision_id in decision_ids.items():
+        key_states[key_id] = f"marked as destroyed by decision {decision_id}"
+    warnings = [*merge_report.list_warnings(plan, origin), *_warn_of_revived_keys(task.vault, decision_ids)]
+
+    if plan.restored and not task.check_mode:  # 3
         detail = _build_event_detail(copy, agents, counts_by_agent)
-        new_head = task.log.write("merge", "success", key_states.items(), detail)
+        subjects = list(key_states.items())
+        if both.is_trusted:
+            detail = f"{trust.describe_trusted(copy)}: {reasons[origin.option]}; {detail}"
+            subjects += [("", incident) for incident in plan.incidents]
+        new_head = task.log.write("merge", "success", subjects, detail)
         task.log.remember_head(new_head, binds_copies=bool(key_states))
-
-        task.vault.create(event_objects)
-        for key_id, note in disk_notes:
-            released_disk_keys.add_note(task.vault, [key_id], note)
-        for path in statements.new:
-            content = copy.read([path])[path]
-            thinned_series.add(task.vault, _get_series_prefix(path), content)
-        task.vault.create(retention.objects)
+        merge.restore(both, plan)
+    alarms = archive_rules.raise_alarms(both, task.log) if both.is_trusted else []
 
     rows: list[protocol.Row] = []
     for agent_id, count in counts_by_agent.items():
         rows.append({"agent": agents[agent_id].name, "agent_id": agent_id, "statements": count})
-    rows.sort(key=lambda row: (row["agent"], row["agent_id"]))
+    summary = key_summary.summarize(copy, key_states)
+    summary += merge_report.summarize(plan, both.is_trusted, task.check_mode)
     return {
-        "changed": changed,
-        "results": rows,
-        "rejected": statements.unsigned + retention.rejected,
-        "summary": key_summary.summarize(copy, key_states),
-        "warnings": list(_list_warnings(copy, task.vault, statements, retention)),
+        "changed": bool(plan.restored or has_lost_bans or alarms),
+        "results": sorted(rows, key=lambda row: (row["agent"], row["agent_id"])),
+        "restored": merge_report.list_restored(plan),
+        "not_restored": merge_report.list_omitted(plan),
+        "rejected": plan.list_omitted(Reason.REJECTED),
+        "left": merge_report.list_remaining_steps(plan),
+        "summary": summary,
+        "warnings": warnings + alarms,
     }
 
 
-def _describe_key_states(retention: merged_history.RetentionChanges) -> dict[str, str]:
-    """Return, by key ID, a log text that says what merging a copy of the vault changes for an archived key.
+def _compare(
+    task: ControllerTask[protocol.Options], copy: Vault, is_trusted: bool
+) -> tuple[Comparison, dict[str, _Agent]]:
+    """Return the comparison of the vaults, and the agents whose statements are merged."""
+    agents = _list_agents(task, [task.vault, copy] if is_trusted else [task.vault])
+    certificates = {agent_id: agent.certificates for agent_id, agent in agents.items()}
+    dismissed = set(task.params["dismiss_bans"])
+    if bans.list_all(copy) - bans.list_all(task.vault):  # only then is the log read
+        dismissed |= lost_bans.list_dismissed(task.vault)
+    return Comparison(copy, task.vault, is_trusted, certificates, set(map(paths.ban, dismissed))), agents
 
-    Either the key's legal holds change, or it is marked as destroyed. If both apply, only the destruction is named.
-    """
-    states = dict.fromkeys(sorted(retention.held), "holds from the copy")
-    for key_id, decision_id in retention.marked.items():
-        states[key_id] = f"marked as destroyed by decision {decision_id}"
-    return states
+
+def _list_key_ids(plan: merge.Plan, rule: Merge) -> list[str]:
+    """Return the keys whose holds, or whose marks of destruction, are restored."""
+    return [path.split("/")[1] for path in plan.list_restored(rule)]
+
+
+def _warn_of_revived_keys(vault: Vault, decision_ids: Mapping[str, str]) -> Iterator[str]:
+    """Name the decisions, given by key ID, that have destroyed keys of which the vault has archives."""
+    revived = [key_id for key_id, revisions in records.read_valid(vault, decision_ids).items() if revisions]
+    for decision_id in sorted({decision_ids[key_id] for key_id in revived}):
+        yield f"destroyed keys are back in the vault: run the playbook decide again with the decision {decision_id}"
 
 
 def _build_event_detail(copy: Vault, agents: Mapping[str, _Agent], counts_by_agent: Mapping[str, int]) -> str:
@@ -302,63 +238,15 @@ def _build_event_detail(copy: Vault, agents: Mapping[str, _Agent], counts_by_age
     return f"statements of {signers}, from a copy whose log had event {head.number}, {head.digest}"
 
 
-def _list_warnings(
-    copy: Vault, vault: Vault, statements: _MissingStatements, retention: merged_history.RetentionChanges
-) -> Iterator[str]:
-    """Yield warnings about what cannot be merged from a copy of the vault into the original.
-
-    Also warn about archived keys that are destroyed in the copy but still in the vault: they must be destroyed again.
-    """
-    unsigned = statements.unsigned
-    if unsigned:
-        text = f"{len(unsigned)} statements were not merged, such as {unsigned[0]}: no known agent has signed them"
-        yield f"{text}. A successor must be listed in recovery_groups"
-    if statements.diverged:
-        remedy = offer("Run the playbook agents to repeat the change", "run", playbook="agents")
-        yield (
-            f"{len(statements.diverged)} statement(s) of a change of agents were not merged, such as "
-            f"{min(statements.diverged)}: they depend on revisions that the vault lacks. {remedy}, and keep the copy "
-            "until it is complete"
-        )
-    if statements.destroyed:
-        yield f"{statements.destroyed} statements were skipped: a decision has destroyed them in the vault"
-    for decision_id in sorted(set(retention.marked.values())):
-        yield f"destroyed keys are back in the vault: run the playbook decide again with the decision {decision_id}"
-
-    write_offs = set(copy.list(paths.WRITE_OFFS)) - set(vault.list(paths.WRITE_OFFS))
-    if write_offs:
-        yield f"{len(write_offs)} write-off(s) are only in the copy and are not merged; run the playbook status"
-
-    unmerged = sorted(_list_records_and_disk_checks(copy) - _list_records_and_disk_checks(vault))
-    if unmerged:
-        yield (
-            f"{len(unmerged)} record(s) or disk check(s) are only in the copy and are not merged, such as "
-            f"{unmerged[0]}; keep the copy, and run the playbooks archive and audit"
-        )
-
-
-def _list_records_and_disk_checks(vault: Vault) -> set[str]:
-    """Return the vault paths of all archive records, and of all notes about tested LUKS keyslots."""
-    return set(vault.list(paths.RECORDS) + vault.list(paths.DISK_SLOTS))
-
-
-def _get_series_prefix(path: str) -> str:
-    """Return a vault path without its final sequence number, such as ``a/b/`` for ``a/b/3``."""
-    return path.rsplit("/", 1)[0] + "/"
-
-
-def _list_agents(task: ControllerTask[protocol.Options]) -> dict[str, _Agent]:
+def _list_agents(task: ControllerTask[protocol.Options], vaults: Sequence[Vault]) -> dict[str, _Agent]:
     """Return, by ID, the name and signing certificates of every known recovery agent (a holder of key shares).
 
-    They come from the vault's records of archived keys, and from the option ``recovery_groups``.
+    They come from these vaults' records of archived keys, and from the option ``recovery_groups``.
     """
     agents: dict[str, _Agent] = {}
-    for valid_revisions, _current_revisions in current_revisions.iterate_valid_and_current(task.vault):
-        for revisions in valid_revisions.values():
-            for revision in revisions:
-                for recorded_group in revision.groups:
-                    for agent in recorded_group.agents:
-                        _add_agent(agents, agent.agent_id, agent.name, agent.signing_certificate)
+    for vault in vaults:
+        for agent in records.list_agents(records.iterate_all_valid(vault)):
+            _add_agent(agents, agent.agent_id, agent.name, agent.signing_certificate)
 
     group_options = task.params["recovery_groups"]
     if group_options:
@@ -373,72 +261,3 @@ def _add_agent(agents: dict[str, _Agent], agent_id: str, name: str, certificate:
     if agent_id not in agents:
         agents[agent_id] = _Agent(name)
     agents[agent_id].certificates.add(certificate)
-
-
-def _find_missing_statements(copy: Vault, vault: Vault, agents: Mapping[str, _Agent]) -> _MissingStatements:
-    """Find the recovery agents' signed messages, such as approvals, that the vault's copy has and the vault lacks.
-
-    The result has the paths to merge, the paths that none of ``agents`` has validly signed, and the number of messages
-    that were deliberately destroyed in the vault.
-    """
-    missing = _MissingStatements()
-    stored_by_series: dict[str, _StoredSeries] = {}
-    copy_paths = chain.from_iterable(paging.walk_paths(copy, prefix) for prefix in _STATEMENT_PREFIXES)
-    while page := list(islice(copy_paths, _PAGE_SIZE)):
-        in_copy = copy.read(page)
-        in_vault = vault.read(page)
-        for path in page:
-            if path not in in_copy or in_copy[path] == in_vault.get(path):
-                continue
-
-            series = _get_series_prefix(path)
-            if series not in stored_by_series:
-                stored_by_series[series] = _read_stored_series(vault, series)
-            stored = stored_by_series[series]
-
-            if path in stored.names and path not in in_vault:
-                missing.destroyed += 1
-            elif canonical.hash_bytes(in_copy[path]) in stored.digests:
-                continue  # the vault has this statement under another number
-            elif _is_signed_by_agent(path, in_copy[path], agents):
-                missing.new.append(path)
-            else:
-                missing.unsigned.append(path)
-
-    missing.diverged = diverged_handovers.find(copy, vault, missing.new)
-    missing.new = sorted(set(missing.new) - missing.diverged, key=_split_series_and_number)
-    return missing
-
-
-def _split_series_and_number(path: str) -> tuple[str, int]:
-    """Split a vault path into its prefix and its final sequence number: ``a/b/3`` gives ``("a/b/", 3)``."""
-    number = int(path.rsplit("/", 1)[1])
-    return _get_series_prefix(path), number
-
-
-def _read_stored_series(vault: Vault, series: str) -> _StoredSeries:
-    """Return all paths ever used under the vault prefix ``series``, and the digests of the objects that still exist."""
-    digests = frozenset(canonical.hash_bytes(content) for _path, content in thinned_series.walk(vault, series))
-    return _StoredSeries(frozenset(vault.list(series)), digests)
-
-
-def _is_signed_by_agent(path: str, envelope: bytes, agents: Mapping[str, _Agent]) -> bool:
-    """Return whether a DSSE envelope is signed by the recovery agent whom its vault path names.
-
-    The path must end with ``/<agent ID>/<number>``, and that ID must be in ``agents``.
-    """
-    agent_id, number = path.split("/")[-2:]
-    try:
-        payload_type = canonical.loads(envelope).get("payloadType", "")
-    except (FormatError, AttributeError):
-        return False
-    if agent_id not in agents or not number.isdecimal():
-        return False
-
-    for certificate in agents[agent_id].certificates:
-        try:
-            public_keys.verify(envelope, payload_type, certificate)
-        except (FormatError, SignatureInvalid):
-            continue
-        return True
-    return False

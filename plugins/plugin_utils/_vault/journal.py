@@ -43,7 +43,25 @@ class Table:
 
 def read(vault: Vault, path_of: numbered.PathBuilder, names: Iterable[str]) -> dict[str, Table]:
     """Return the present table of each series, by its name."""
-    ends = numbered.find_ends(vault, path_of, names)
+    return _read_until(vault, path_of, numbered.find_ends(vault, path_of, names))
+
+
+def list_changed(vault: Vault, path_of: numbered.PathBuilder, name: str, first: int) -> set[str]:
+    """Return the names of the entries that a note from number ``first`` on has changed, even if only for a time."""
+    before = _read_until(vault, path_of, {name: first - 1})[name].entries
+    changed: set[str] = set()
+    later_notes = numbered.walk(vault, lambda offset: path_of(name, first - 1 + offset))
+    for number, (_path, content) in enumerate(later_notes, start=first):
+        try:
+            _since, entries = _parse(content, number)
+        except FormatError:
+            continue  # a damaged note states nothing about any entry
+        changed.update(key for key, value in entries.items() if value != before.get(key, {}))
+    return changed
+
+
+def _read_until(vault: Vault, path_of: numbered.PathBuilder, ends: Mapping[str, int]) -> dict[str, Table]:
+    """Return the table of each series as it was after the note with the given number."""
     last_notes = vault.read(path_of(name, end) for name, end in ends.items() if end)
     tables = {}
     for name, end in ends.items():

@@ -11,6 +11,7 @@ the series. Adding an object after it is refused, because no reader would find t
 
 from __future__ import annotations
 
+import operator
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain, count, takewhile
 
@@ -130,6 +131,11 @@ def walk(vault: Vault, path_of: Callable[[int], str]) -> Iterator[tuple[str, byt
             if path not in objects:
                 return
             yield path, objects[path]
+
+
+def count_shared(first: Iterable[bytes], second: Iterable[bytes]) -> int:
+    """Return the number of objects with which two series begin alike."""
+    return sum(takewhile(bool, map(operator.eq, first, second)))
 
 
 def add(

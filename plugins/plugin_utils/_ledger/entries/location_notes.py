@@ -72,6 +72,16 @@ class _Locations:
     unsummarized: int = 0
 
 
+@dataclass(frozen=True)
+class Changes:
+    """The locations and keys that a host's later notes name, and the keys that are expected after all its notes."""
+
+    host: str
+    locations: set[str]
+    key_ids: set[str]
+    expected: KeyIdsByLocation
+
+
 class _KeyIdsWithOrigin(dict[str, str]):
     """The result of ``find_expected``. It keeps what was read, so that ``record_changes`` need not read that again."""
 
@@ -122,6 +132,21 @@ def find_recent_by_host(vault: Vault, hosts: Iterable[str], since: str) -> dict[
     for name, notes in numbered.read_backward(vault, paths.key_locations, other_names, is_too_old).items():
         expected_by_host[hosts_by_name[name]] = _merge_notes({}, notes)
     return expected_by_host
+
+
+def read_changes(vault: Vault, host_digest: str, first: int) -> Changes:
+    """Return what a host's notes from number ``first`` on have changed."""
+    host = _NO_HOST
+    entries = []
+    for _path, content in numbered.walk(vault, lambda offset: paths.key_locations(host_digest, first - 1 + offset)):
+        note = _load(content, _FORMAT, _FIELDS)
+        if note and _hash_host_name(note["host"]) == host_digest:
+            host = note["host"]
+            entries += note["keys"]
+    locations = {normalize(entry["place"]) for entry in entries}
+    key_ids = {entry["key_id"] for entry in entries if entry["key_id"]}
+    all_notes = numbered.walk(vault, partial(paths.key_locations, host_digest))
+    return Changes(host, locations, key_ids, _merge_notes({}, (content for _path, content in all_notes)))
 
 
 def has_notes(vault: Vault) -> bool:

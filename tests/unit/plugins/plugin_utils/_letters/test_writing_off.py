@@ -331,7 +331,7 @@ def test_merge_names_a_write_off_that_only_the_copy_has(firm, officer, lost, tmp
     result = firm.controller.run(
         "vault_merge", vault={"path": str(older)}, copy=str(firm.path), recovery_groups=firm.groups()
     )
-    assert any(text.startswith("1 write-off(s) are only in the copy") for text in result["warnings"])
+    assert ("write_off", "untrusted") in [(row["kind"], row["reason"]) for row in result["not_restored"]]
     assert not any("freeze" in text for text in result["warnings"])
 
 

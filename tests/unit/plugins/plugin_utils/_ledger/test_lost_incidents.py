@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     reported_revocations,
     revoked_cas,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 DIGEST = "1" * 64
@@ -45,7 +45,11 @@ def site(tmp_path: Path) -> Site:
 
 @pytest.fixture
 def copy(site, tmp_path) -> str:
-    return str(shutil.copy(site.firm.path, tmp_path / "newer.db"))
+    """Return a copy of the vault that has an event which the controller misses in the vault."""
+    path = str(shutil.copy(site.firm.path, tmp_path / "newer.db"))
+    with editing(path) as newer, site.open_vault() as vault:
+        known_heads.remember(vault, event_log.append(newer, action="audit", outcome="success", actor="a", host="h"))
+    return path
 
 
 @contextlib.contextmanager
@@ -109,7 +113,7 @@ def test_a_restriction_causes_a_warning_until_the_operator_vouches_for_the_copy(
     assert restored["changed"] and not restored["left"] and f"Restored: {description}" in restored["summary"]
     with site.open_vault() as vault:
         assert applies(vault)
-        assert event_log.verify(vault).events[-1].keys == (("", description),)
+        assert event_log.verify(vault).events[-2].keys == (("", description),)
     repeated = merge(site, copy)
     assert not repeated["changed"] and not repeated["left"] and not repeated["warnings"]
 

@@ -14,7 +14,7 @@ merge must check this. A reply need not, because it counts only in a vault that 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def find(copy: Vault, vault: Vault, statement_paths: Iterable[str]) -> set[str]:
+def find(copy: Vault, statement_paths: Iterable[str], has_revisions: Callable[[set[str]], bool]) -> set[str]:
     """Return the paths of those of the copy's statements that must not be merged, because the revisions differ."""
     diverged = set()
     paths_by_new_group: dict[str, set[str]] = {}
@@ -32,7 +32,7 @@ def find(copy: Vault, vault: Vault, statement_paths: Iterable[str]) -> set[str]:
         statement = _parse(copy.read([path])[path])
         if statement is None:
             continue
-        if not _have_same_revisions(copy, vault, statement):
+        if not has_revisions({paths.record(share.key_id, share.record) for share in statement.shares}):
             diverged.add(path)
         group_id = _get_new_group_id(statement)
         if group_id:
@@ -52,13 +52,6 @@ def _parse(envelope: bytes) -> Handover | Takeover | None:
     with contextlib.suppress(FormatError):
         return Takeover.read_unverified(envelope)
     return None
-
-
-def _have_same_revisions(copy: Vault, vault: Vault, statement: Handover | Takeover) -> bool:
-    """Return whether each revision that the statement names exists in both vaults, with the same content."""
-    record_paths = {paths.record(share.key_id, share.record) for share in statement.shares}
-    in_vault = vault.read(record_paths)
-    return in_vault.keys() == record_paths and in_vault == copy.read(record_paths)
 
 
 def _get_new_group_id(statement: Handover | Takeover) -> str | None:
