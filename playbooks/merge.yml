@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Merge the statements that agents have signed in a copy of the vault (docs/reference/playbooks.md):
+# Merge the statements that agents have signed in a copy of the vault, or what a restored backup lacks (docs/reference/playbooks.md):
 #   ansible-playbook -i inventory keyops.lifecycle.merge -e keyops_vault_copy=/srv/keyops/returned.db
 - name: Require localhost within the limit
   ansible.builtin.import_playbook: imports/check_hosts.yml

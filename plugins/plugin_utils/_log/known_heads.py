@@ -113,7 +113,7 @@ def explain_rollback(vault: Vault, expected: Iterable[Head] = ()) -> str | None:
     return (
         f"the vault was rolled back: its log lacks event {lost[-1].number} ({lost[-1].digest[:16]}), which it had "
         f"before, so later bans, holds, destructions and keys may be missing. {merge} if there is one, and in "
-        f"any case {accept} (docs/reference/vault.md)"
+        f"any case {accept} (docs/how-to/restore-a-backup.md)"
     )
 
 
@@ -130,7 +130,7 @@ def _explain_lost_receipts(vault: Vault) -> str | None:
         f"a receipt of this host shows that the vault was rolled back: it lacks event {lost[-1].number} "
         f"({lost[-1].digest[:16]}) and its archive, so later bans and holds may be missing too. If a backup was "
         "restored, run the playbook merge with any newer copy and -e keyops_accept_rollback=REASON. If that finds no "
-        f"rollback, or the key was archived in another vault, run it {accept} (docs/reference/vault.md)"
+        f"rollback, or the key was archived in another vault, run it {accept} (docs/how-to/restore-a-backup.md)"
     )
 
 

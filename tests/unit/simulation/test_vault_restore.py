@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The restore that docs/reference/vault.md describes keeps the results of incidents since the backup."""
+"""The restore that docs/how-to/restore-a-backup.md describes keeps the results of later incidents."""
 
 import os
 import shutil
