@@ -6,11 +6,21 @@
 
 from __future__ import annotations
 
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.key_archive import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_archive import run
+
+#: The role archive sets this variable, so that the signing keys in ``keyops_keys`` are compared with the register.
+_REGISTERS_DECLARED = "__keyops_registers_declared"
+#: The options of an item that show whether it is a signing key in a file.
+_SELECTING_OPTIONS = ("key", "usage", "purpose", "algorithm", "state")
 
 
 class ActionModule(LifecycleAction):
@@ -22,3 +32,13 @@ class ActionModule(LifecycleAction):
     vault_guard = VaultGuard
     vault_required = True
     may_make_vault = True
+
+    def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
+        if not self._variables.get(_REGISTERS_DECLARED):
+            return run(task)
+        # Not at the top: the schema of keyops_keys is slow to load, and only the role needs it here.
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+
+        declared = VariableScope(self._templar, self._variables).read_items("__keyops_keys", _SELECTING_OPTIONS)
+        return run(task, key_locations.list_signing_files(declarations.read(declared)))

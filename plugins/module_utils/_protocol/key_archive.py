@@ -71,13 +71,16 @@ class Row(TypedDict):
     sealed_key: str | None
 
 
-class _Reservations(TypedDict, total=False):
-    """The declared locations whose archived keys may not move, even if the step is not for these locations."""
+class _OptionalRequest(TypedDict, total=False):
+    """The members about declared locations that the step is not for."""
 
-    reserved: dict[str, str]  # with the ID of the key that the vault expects there, or empty
+    #: Their archived keys may not move. Each has the ID of the key that the vault expects there, or is empty.
+    reserved: dict[str, str]
+    #: The signing keys in these files are reported.
+    other_files: list[str]
 
 
-class FactsRequest(_Reservations):
+class FactsRequest(_OptionalRequest):
     """The key references at which the vault expects an archived key."""
 
     belongs: list[str]
@@ -113,12 +116,24 @@ class Predecessor(TypedDict):
     row: FactsRow
 
 
+class SigningKeyFacts(TypedDict):
+    """A key for the signing register."""
+
+    key: str
+    key_id: str
+    usage: str
+    algorithm: str
+    public_key: str  # base64
+    modified: str
+
+
 class _OptionalFacts(TypedDict, total=False):
     """The members that key_import omits."""
 
     opened: list[str]  # the digests of the PKCS#12 files whose certificates were evaluated
     receipted: dict[str, str]  # the key IDs that receipts expect at references without a file
     predecessors: list[Predecessor]
+    signing_keys: list[SigningKeyFacts]  # those in ``other_files``
     identities: list[Predecessor]  # the further age identities that no rotation has replaced
     not_in_use: list[str]  # the ``key`` of each item whose file begins with an unsupported age identity
 

@@ -146,9 +146,10 @@ class ProveRequest(TypedDict):
 
 
 class ProveReply(TypedDict):
-    """The base64 proofs, by key ID."""
+    """The base64 proofs, and the base64 public keys that verify them, by key ID."""
 
     proofs: dict[str, str]
+    public_keys: dict[str, str]
 
 
 _MODULE = "private_key"

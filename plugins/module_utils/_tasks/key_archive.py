@@ -106,6 +106,12 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
 
     old_keys = [key for _index, key in predecessors]
     relay = describe_evidence(examined + old_keys)
+    if request.get("other_files"):
+        # Imported here: only the role archive asks for these.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import other_signing_keys
+
+        relay["signing_keys"], unread = other_signing_keys.describe(request["other_files"], task.params["other_keys"])
+        warnings += unread
     relay["opened"] = sorted(opened)
     relay["receipted"] = expected_by_receipts
     relay["predecessors"] = [

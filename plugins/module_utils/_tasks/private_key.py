@@ -68,8 +68,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         specs = read_key_specs(items, stores)  # 1
         if task.step == protocol.PROVE.name:
             request = task.read_relay(protocol.PROVE)
-            proofs = _build_signing_proofs(specs, stores, request["prove"])
-            return FlowResult(False, [], relay=protocol.ProveReply(proofs=proofs))
+            return FlowResult(False, [], relay=_build_signing_proofs(specs, stores, request["prove"]))
         return _provision(task, specs, stores, state_dir)
 
 
@@ -256,15 +255,16 @@ def _list_new_proofs(applied: Sequence[AppliedDecision]) -> dict[str, str]:
     return proofs
 
 
-def _build_signing_proofs(specs: Sequence[KeySpec], stores: _Stores, key_ids: list[str]) -> dict[str, str]:
+def _build_signing_proofs(specs: Sequence[KeySpec], stores: _Stores, key_ids: list[str]) -> protocol.ProveReply:
     """Return, for the existing keys with these IDs, each key's signed statement that it is a signing key."""
-    proofs = {}
+    reply = protocol.ProveReply(proofs={}, public_keys={})
     for spec, key in zip(specs, _find_keys(specs, stores)):
         if key is not None and key.facts.key_id in key_ids:
             proof = stores[spec.kind].build_signing_proof(spec, key)
             if proof is not None:
-                proofs[key.facts.key_id] = canonical.encode_base64(proof)
-    return proofs
+                reply["proofs"][key.facts.key_id] = canonical.encode_base64(proof)
+                reply["public_keys"][key.facts.key_id] = canonical.encode_base64(key.facts.public_key)
+    return reply
 
 
 def _ask_for_confirmation(

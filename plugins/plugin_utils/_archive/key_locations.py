@@ -9,7 +9,7 @@ import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, SIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 #: The options that an item of ``other_keys`` has in common with a declared key.
@@ -34,6 +34,12 @@ def list_locations(keys: Iterable[Declaration]) -> list[dict[str, Any]]:
             seen.add(directories)
             locations.append({name: item[name] for name in _OPTIONS if item.get(name)})
     return locations
+
+
+def list_signing_files(keys: Iterable[Declaration]) -> list[str]:
+    """Return the paths of the key files that are declared to be present and to sign."""
+    signing = [item for item in keys if item.is_present and item.usage in SIGNING]
+    return [item.key for item in signing if os.path.isabs(item.key)]
 
 
 def _describe_directories(item: Mapping[str, Any]) -> tuple[str, ...]:

@@ -66,6 +66,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     archive_results,
     displaced_keys,
     keys_in_vault,
+    late_registration,
     lost_keys,
     new_archives,
     refusal_records,
@@ -124,6 +125,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
         new_keys: In check mode, the locations at which a real run would have generated a key.
         certified_ids: In check mode, the IDs of the keys for which a real run would have installed a certificate.
         absent: The locations of the age identities that this run has removed or given up, or would have.
+        other_files: The host's other declared key files, with their passphrases. Unknown signing keys are registered.
     """
 
     settings: protocol.ArchiveSettings = field(repr=False)
@@ -133,6 +135,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
     new_keys: Collection[str] = ()
     certified_ids: Collection[str] = ()
     absent: Collection[str] = ()
+    other_files: Mapping[str, str | None] = field(default_factory=dict, repr=False)
 
 
 def require_usable(host: ManagedHost, settings: RecoveryGroupOptions) -> None:
@@ -180,6 +183,8 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
             ]
             reserved = lost_keys.find_reserved(host.vault, host.name, kept, expected.on_host)
             request = protocol.FactsRequest(belongs=sorted(expected.in_task), reserved=reserved)
+            if job.other_files:
+                request["other_files"] = list(job.other_files)
             reply = job.call(protocol.FACTS, request)  # 1
         if job.new_keys:
             reply = replace(reply, results=_presume_new_keys(job.items, reply.results, job.new_keys))
@@ -192,13 +197,14 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
     job, rows = _add_further_keys(job, rows, reply.relay.get("predecessors", ()))
     refuse_agent_keys(rows[len(reply.results) :], groups, recipients)
 
+    register_warnings = _register_other_keys(job, reply.relay.get("signing_keys", ()))
     vault_facts = keys_in_vault.read(host.vault, _read_public_keys(rows))  # 2
     heads = reply.relay.get("heads", [])
     if not vault_facts.list_latest():
         vault_guard.require_known_receipts(host.vault, heads, host.name, host.inventory)
     _record_absent_agents(host, settings, vault_facts.list_latest())
     log_warnings = vault_guard.warn_of_lost_heads(host.vault, heads)
-    warnings = [*reply.warnings, *layer_warnings, *log_warnings, *policy_warnings]
+    warnings = [*reply.warnings, *layer_warnings, *log_warnings, *policy_warnings, *register_warnings]
 
     certificates = {key_id: _decode_certificates(encoded) for key_id, encoded in reply.relay["certificates"].items()}
     unconfirmed = new_agents.read_unconfirmed(host.vault, groups, settings["recovery_groups"] or [], vault_facts)
@@ -261,6 +267,22 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
         return replace(outcome, failure=archive_results.describe_refused_identities(refused))
     expected = expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
     return lost_keys.fail_if_any(host, "archive", expected.find_lost(outcome.rows), outcome)  # 8
+
+
+def _register_other_keys(job: Archiving, reported: Iterable[protocol.SigningKeyFacts]) -> list[str]:
+    """Register the signing keys in the host's other files that the vault lacks, with one call; return warnings."""
+    keys = [key for key in reported if key["key"] in job.other_files]
+    if not keys or job.host.check_mode:
+        return []
+    keys = late_registration.select_unknown(job.host.vault, keys)
+    if not keys:
+        return []
+    items: list[protocol.KeyItem] = []
+    for key in keys:
+        passphrase = job.other_files[key["key"]]
+        items.append({**job.items[0], "key": key["key"], "passphrase": passphrase, "format": None, "pin": None})
+    reply = job.sealer.prove(protocol.ProveRequest(key_ids=[key["key_id"] for key in keys]), items)
+    return late_registration.register(job.host, keys, reply["proofs"])
 
 
 def _read_public_keys(rows: Iterable[protocol.FactsRow]) -> dict[str, bytes]:

@@ -28,6 +28,7 @@ class KeyRecords:
         ban_times: By key ID, when the key was banned as compromised.
         fresh_successors: The IDs of banned keys on shared HSMs, each with that of a successor from after the ban.
         departed_successors: The IDs of the successors that were generated for a person who has left.
+        registered: The IDs of the keys in the signing register.
     """
 
     generation_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
@@ -35,6 +36,7 @@ class KeyRecords:
     ban_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
     fresh_successors: Collection[tuple[str, str]] = ()
     departed_successors: frozenset[str] = frozenset()
+    registered: frozenset[str] = frozenset()
 
 
 def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) -> KeyRecords:
@@ -60,7 +62,8 @@ def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) 
             generation_times[key_id] = recorded_time
 
     archived = frozenset(key_id for key_id, series in revisions.items() if series)
-    return KeyRecords(generation_times, archived, standing.read_ban_times(vault, sealed_keys))
+    registered = frozenset(key_id for key_id in sealed_keys if paths.signing_key(key_id) in register_entries)
+    return KeyRecords(generation_times, archived, standing.read_ban_times(vault, sealed_keys), registered=registered)
 
 
 def read_first_time(vault: Vault, key_id: str) -> datetime.datetime | None:

@@ -91,6 +91,7 @@ class PlannedKey:
 
     Attributes:
         has_record: Whether the vault has an archive record of the key.
+        is_registered: Whether the key is in the signing register.
     """
 
     inspected: InspectedKey
@@ -98,6 +99,7 @@ class PlannedKey:
     old: list[OldKeyRow]
     warnings: list[str]
     has_record: bool
+    is_registered: bool
 
     @property
     def key(self) -> str:
@@ -336,7 +338,9 @@ def _plan(
     warnings = list(plan.warnings)
     if not (key.is_delivered or key.leaves_old_key):
         warnings.extend(predecessor_plans.list_warnings(row, records))
-    return PlannedKey(key, plan, old, warnings, has_record=key_id in records.archived)
+    return PlannedKey(
+        key, plan, old, warnings, has_record=key_id in records.archived, is_registered=key_id in records.registered
+    )
 
 
 def _build_host_facts(key: InspectedKey) -> HostFacts:

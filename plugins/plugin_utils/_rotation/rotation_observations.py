@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    key_notes,
     managed_keys,
     observed_keys,
     reported_revocations,
@@ -119,7 +120,10 @@ def _apply_uninspected(state: RotationState, key: str, keys: ObservedKeys) -> No
 
 
 def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> None:
-    observed.certificate = _read_certificate(state.inspections.rows[key])
+    certificate = _read_certificate(state.inspections.rows[key])
+    if certificate and certificate != observed.certificate and not state.progress.of(key).is_replaced:
+        _store_certificate(state, state.inspections.rows[key])
+    observed.certificate = certificate
     observed.set_present(bool(state.inspections.rows[key]["key_id"]))
     observed.ahead = state.params["ahead"]
     observed.has_services = key in state.items.served
@@ -135,6 +139,13 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
         observed.is_pending = bool(row["pending"] or row["error"])
     elif not observed.has_services:
         observed.is_pending = state.inspections.rows[key]["state"] == "switched"
+
+
+def _store_certificate(state: RotationState, row: CheckedRow) -> None:
+    """Store a certificate that this run has not installed and the vault may lack, so that it can be revoked."""
+    certificate = key_notes.parse_certificate(state.host.name, bytes.fromhex(row["leaf"] or ""))
+    if certificate and certificate.key_id == row["key_id"]:
+        key_notes.add_certificates(state.host.vault, [certificate])
 
 
 def _read_certificate(row: CheckedRow) -> Certificate | None:

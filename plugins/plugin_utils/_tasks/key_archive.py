@@ -18,16 +18,21 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.archiving import Archiving, archive
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Archive the task's keys. If a token fails, archive those in the other stores before the task fails."""
+def run(task: ControllerTask[protocol.Options], signing_files: Sequence[str] = ()) -> TaskResult:
+    """Archive the task's keys. If a token fails, archive those in the other stores before the task fails.
+
+    ``signing_files`` has the paths of the host's declared signing keys.
+    """
     host = task.describe_host()
     all_items = task.params["keys"]
+    passphrases = {item["key"]: item["passphrase"] for item in task.params["other_keys"]}
+    others = {path: passphrases.get(path) for path in signing_files}
 
     def archive_some(items: Sequence[protocol.KeyItem]) -> Archived:
         placement = Placement(task.expected)
         if len(items) < len(all_items):
             placement = Placement(reserved_locations=[item["key"] for item in all_items])
-        return archive(Archiving(host, items, task.params, placement, Sealer(host.connection)))
+        return archive(Archiving(host, items, task.params, placement, Sealer(host.connection), other_files=others))
 
     outcome = isolation.run_by_store(Archived, all_items, archive_some)
     if outcome.lost_keys:

@@ -5,6 +5,7 @@
 """The controller side of rotated_keys: execute the plan of each of a host's keys (key_plans.py), in one pass.
 
 1. Inspect and plan the keys. Renew the CRLs that are due, and warn of managed keys that the task does not declare.
+   Register or archive the keys that a restored vault lacks (unknown_keys.py).
 2. Finish the rotations whose services were observed with the new key: old signing keys are destroyed.
 3. Discard the successors that must not be used.
 4. Check what can be known before anything is spent. Then generate, archive and certify the successors, and renew the
@@ -66,6 +67,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import 
     shared_switches,
     supplied_certificates,
     unexpected_keys,
+    unknown_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import (
@@ -153,6 +155,8 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
     if rotation_survey.must_wait(state, peers):
         state.progress.requests.resumes = True
         return
+    if state.progress.disks is None:  # no earlier task of the run has come this far
+        _repeat_if_overtaken(state, lambda _is_repeated: unknown_keys.record(state))
     rotation_survey.show_plans(state)
 
     _repeat_if_overtaken(state, partial(_execute, state, peers))

@@ -19,6 +19,7 @@
       register: __keyops_archived
       failed_when: __keyops_archived is failed and __keyops_archived.error_class | default('') != 'KeyLost'
       vars:
+        __keyops_registers_declared: true
         # The options of delivered keys are not evaluated. An item that lacks the option key is kept, to be refused.
         __keyops_to_archive: >-
           {{ (__keyops_keys | selectattr('key', 'undefined') | list

@@ -13,6 +13,7 @@ import pytest
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -92,3 +93,30 @@ def test_another_vault_expects_only_its_own_heads(jobs):
     jobs.host_variables[staging]["keyops_expected_heads"] = heads
     assert "was rolled back" in jobs.play("status", keyops_vault_of=staging).message
     jobs.succeed("status")
+
+
+@pytest.mark.parametrize("playbook", ["provision", "rotate", "archive"])
+def test_an_ordinary_run_writes_again_what_the_host_can_prove(jobs, playbook):
+    def read_contents():
+        with jobs.open_vault() as vault:
+            registered = {
+                (key.key_id, key.host, key.place, key.usage) for key in signing_register.iterate_proven(vault)
+            }
+            archived = {path.split("/")[1] for path in vault.list("records/")}
+            certificates = {certificate.der for certificate in key_notes.iterate_certificates(vault)}
+            return registered, archived, certificates
+
+    jobs.world.add_host("smtp")
+    jobs.succeed("provision")
+    jobs.back_up()
+    jobs.world.add_host("www", "old-files")
+    jobs.succeed("provision")
+    before = read_contents()
+    jobs.restore()
+    jobs.succeed("merge", keyops_accept_rollback="disk failure")
+    assert all(restored < complete for restored, complete in zip(read_contents(), before))
+
+    jobs.succeed(playbook)
+    assert read_contents()[:2] == before[:2]
+    jobs.succeed("rotate")
+    assert read_contents() == before
