@@ -1,0 +1,10 @@
+---
+minor_changes:
+  - >-
+    The playbook ``rotate`` registers the signing keys, archives the keys and stores the certificates that a restored vault lacks. The playbook
+    ``archive`` registers missing signing keys in files.
+  - The playbook ``status`` states when it had no head with which to detect a restored backup.
+bugfixes:
+  - >-
+    Every check for a rollback uses ``keyops_expected_heads`` and the receipts of the task's host, so a controller without state no longer takes a
+    restored backup for current. ``keyops_accept_rollback`` covers both, and is logged by such a controller too.
