@@ -7,8 +7,9 @@
 from __future__ import annotations
 
 from simulation import pki
-from simulation.checks import secrets, tokens
+from simulation.checks import merges, secrets, tokens
 from simulation.checks.transition import Transition
+from simulation.vault_facts import RECOVERABILITY
 
 
 def record(step: Transition) -> None:
@@ -30,6 +31,29 @@ def record(step: Transition) -> None:
         _record_refusals(step)
     if step.run.playbook in ("recover", "restore_host"):
         _record_unknown_chains(step)
+    if step.is_success_of("merge"):
+        _record_merge(step)
+
+
+def _record_merge(step: Transition) -> None:
+    """Demand again all that the newer file was told, unless the merge has named notes that it did not restore."""
+    ledger = step.ledger
+    if "keyops_accept_rollback" in step.run.variables:
+        for accepted in ledger.rollbacks:
+            accepted.is_accepted = True
+    rollback = step.find_merged_rollback()
+    if rollback is None or rollback.is_merged:
+        return
+
+    newer = rollback.newer_told
+    differences = merges.list_differences(step, rollback.newer)
+    if all(difference.subject.topic == RECOVERABILITY for difference in differences):
+        rollback.is_merged = True
+        ledger.told.merge(rollback.backup_told, newer)
+        ledger.revoked.update({serial: rollback.revoked[serial] for serial in newer.revocations & {*rollback.revoked}})
+    else:
+        ledger.told.holds.update(newer.holds)
+        ledger.told.stolen.update(key_id for key_id in newer.stolen if step.after.vault.has(f"freezes/ban/{key_id}"))
 
 
 def _record_unknown_chains(step: Transition) -> None:

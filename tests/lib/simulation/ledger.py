@@ -118,6 +118,40 @@ class Told:
     with_owners: set[str] = field(default_factory=set)
     token_keys: dict[tuple[str, str], str] = field(default_factory=dict)
 
+    def merge(self, backup: Told, newer: Told) -> None:
+        """Apply what ``newer`` was told after the backup, except where this was told something else since."""
+        for name, own in vars(self).items():
+            old, new = getattr(backup, name), getattr(newer, name)
+            if isinstance(own, set):
+                own.difference_update(old - new)
+                own.update(new - old)
+                continue
+            for subject in old.keys() - new.keys():
+                if own.get(subject) == old[subject]:
+                    own.pop(subject, None)
+            for subject, value in new.items():
+                if own.get(subject) == old.get(subject):
+                    own[subject] = value
+
+
+@dataclass
+class Rollback:
+    """A backup has replaced the vault.
+
+    Attributes:
+        path: Where the operator keeps the newer file.
+        revoked: ``Ledger.revoked`` at that time.
+        is_merged: Whether the vault has the newer file's holders and standing again.
+    """
+
+    path: Path
+    newer: VaultContents
+    newer_told: Told
+    backup_told: Told
+    revoked: dict[int, x509.Certificate]
+    is_accepted: bool = False
+    is_merged: bool = False
+
 
 @dataclass
 class State:
@@ -178,7 +212,7 @@ class Ledger:
         misdirected_hosts: The hosts that a run with a mistyped vault has changed before they knew the right one.
         lost_token_keys: By token and label, the key that was in use when the token last lost it.
         token_users: By token and label, the names of the hosts that may have used the key, and have not given it up.
-        was_vault_restored: Whether a backup has ever replaced the vault.
+        rollbacks: Each restore of the vault, oldest first.
     """
 
     def __init__(self, world: World) -> None:
@@ -192,11 +226,16 @@ class Ledger:
         self.misdirected_hosts: set[Host] = set()
         self.lost_token_keys: dict[tuple[Token, str], Key] = {}
         self.token_users: dict[tuple[Token, str], set[str]] = {}
-        self.was_vault_restored = False
+        self.rollbacks: list[Rollback] = []
         self._world = world
         self._deposits: dict[bytes, VaultContents] = {}
         self._ever_revoked: set[int] = set()
         self._parsed: dict[bytes, _FileContent] = {}
+
+    @property
+    def has_unmerged_rollback(self) -> bool:
+        """Whether the vault may lack notes that it once had."""
+        return not all(rollback.is_merged for rollback in self.rollbacks)
 
     def add_key(self, private_key: object) -> Key:
         """Return the record of a key, after creating it if the key is new."""

@@ -64,6 +64,27 @@ LOST_ARCHIVE = Start(
     omitted_fleet_choices=("shared", "reuse_keys"),
 )
 
+#: The only backup lacks a host's new keys, their archives, a second holder of a key, and a ban.
+OLD_BACKUP = Start(
+    "old backup",
+    commands=(
+        "rotate limit=host2 all=yes",
+        "share_key host=host2 item=mail to=host1 provision=yes",
+        "steal_key key=key1",
+    ),
+    favoured_steps=(
+        "restore_and_merge",
+        "restore_and_merge",
+        "request_decision",
+        "hold",
+        "replace_agent",
+        "break_into_host",
+        "retire_host",
+        "mislabel_key",
+    ),
+    omitted_fleet_choices=("shared", "reuse_keys"),
+)
+
 #: A host has a TLS key, an archived decryption key and a CA key on its token. The fleet's CA has another token.
 TOKENS = Start(
     "tokens",
@@ -94,6 +115,7 @@ SHARED_HSM = Start(
         "leave_hsm",
         "replace_sharers",
         "rotate_without_sharers",
+        "restore_and_merge",
         "run_without_tokens",
         "scheduled_rotate",
         "steal_key",
@@ -151,6 +173,7 @@ CYCLE = (
     SHARED_HSM,
     FILE_CAS,
     TOKEN_CAS,
+    OLD_BACKUP,
 )
 
 

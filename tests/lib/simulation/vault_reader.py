@@ -49,11 +49,14 @@ class VaultContents:
     def __init__(self, path: Path) -> None:
         """Read a copy of the vault, so that the original stays exactly as the product has left it."""
         self.objects: dict[str, bytes] = {}
+        #: The paths of the objects that were destroyed.
+        self.destroyed: set[str] = set()
         with tempfile.TemporaryDirectory(dir=path.parents[1]) as directory:
             copy_vault(path, Path(directory, "copy.db"))
             with contextlib.closing(sqlite3.connect(f"{directory}/copy.db")) as connection:
                 if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'object'").fetchone():
                     self.objects = dict(connection.execute("SELECT path, content FROM object ORDER BY number"))
+                    self.destroyed = {name for (name,) in connection.execute("SELECT path FROM condemned")}
 
         #: By key ID, the key's revisions.
         self.records: dict[str, list[dict]] = {}
@@ -68,6 +71,15 @@ class VaultContents:
     def is_archived(self, key_id: str) -> bool:
         """Return whether any revision of a key has its sealed key."""
         return any(f"sealed/{record['sealed_key']}" in self.objects for record in self.records.get(key_id, ()))
+
+    def list_certificates(self, key_id: str) -> set[str]:
+        """Return the certificates in all revisions of a key, in base64."""
+        return set().union(*(record["certificates"] for record in self.records.get(key_id, ())))
+
+    def list_retired_sealed_keys(self, key_id: str) -> set[str]:
+        """Return the digests of the sealed keys of a key's retired revisions."""
+        marks = [content for name, content in self.objects.items() if name.startswith(f"destroyed/revision/{key_id}/")]
+        return {_parse_json(mark)["sealed_key"] for mark in marks}
 
     def is_out_of_service(self, host: str) -> bool:
         """Return whether the last that the vault was told about a host is that it is compromised or retired."""

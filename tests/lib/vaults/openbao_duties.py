@@ -30,7 +30,8 @@ class Server:
         named = [{"name": name, "agent_id": agent_id} for name, agent_id in self.ids.items()]
         duties = ["archiver", "restorer", "auditor", "destroyer", "migrator"]
         options = {"keyops_vault_agents": named, "keyops_vault_duties": duties, "keyops_vault_audit": False}
-        assert "status=0" in run_role(cluster, **options)
+        output = run_role(cluster, **options)
+        assert "status=0" in output, output
         self._cluster = cluster
         self._common = {
             "backend": "openbao",

@@ -11,6 +11,7 @@ from simulation import history, pki, starts
 from simulation.checks import serving
 from simulation.choices import Choices
 from simulation.steps import STEPS
+from simulation.vault_reader import VaultContents
 
 
 def _prepare(simulation, start):
@@ -62,6 +63,17 @@ def test_lost_archive_leaves_a_receipt_for_a_key_that_the_vault_lacks(simulation
     assert key.has_messages
     assert any(disk.glob(f"state/receipts/{key.key_id}*"))
     assert not simulation.state.vault.is_archived(key.key_id)
+
+
+@pytest.mark.full
+def test_the_old_backup_lacks_a_ban_and_the_archive_of_a_shared_key(simulation):
+    _prepare(simulation, starts.OLD_BACKUP)
+
+    backup = VaultContents(simulation.notes["backups"][-1].path)
+    key = _find_key(simulation, "host2", "mail")
+    assert key is _find_key(simulation, "host1", "mail")
+    for prefix in ("freezes/ban/", f"records/{key.key_id}/"):
+        assert simulation.state.vault.has(prefix) and not backup.has(prefix)
 
 
 @pytest.mark.system

@@ -19,6 +19,7 @@ from simulation.checks import (
     disks,
     identities,
     incidents,
+    merges,
     messages,
     policy,
     post_quantum,
@@ -89,5 +90,7 @@ ALL = (
     policy.check_refusals,
     deposits.check_deposit_is_complete,
     deposits.check_deposits_are_kept,
+    merges.check_differences_are_named,
+    merges.check_nothing_comes_back,
     remedies.check_each_failure_has_a_remedy,
 )

@@ -76,7 +76,7 @@ def check_status_shows_what_is_unresolved(step: Transition) -> Iterator[str]:
 def _is_forgotten(step: Transition, host: Host, item: dict, rows: list[dict]) -> bool:
     """Return whether a restored backup knows only an earlier key of an item, as no run has shown it the present one."""
     key_id = step.after.find_key(item["key"]).key_id
-    if not step.ledger.was_vault_restored or (host.directory, key_id) in step.ledger.told.users:
+    if not step.ledger.has_unmerged_rollback or (host.directory, key_id) in step.ledger.told.users:
         return False
     return not any(row["host"] == host.name and row["key_id"] == key_id for row in rows)
 

@@ -35,6 +35,8 @@ def check_no_signing_key_is_archived(step: Transition) -> Iterator[str]:
         for record in revisions:
             sealed_key = f"sealed/{record['sealed_key']}"
             if sealed_key in step.after.vault.objects and sealed_key not in step.before.vault.objects:
+                if _is_restored(step, key_id, sealed_key):
+                    continue
                 has_evidence = any((record["host"], path, key_id) in signing for path in (record["place"], None))
                 has_evidence |= f"signing/{key_id}" in step.before.vault.objects
                 has_evidence |= key_id in step.ledger.told.signing
@@ -45,6 +47,14 @@ def check_no_signing_key_is_archived(step: Transition) -> Iterator[str]:
     if step.run.playbook in ("provision", "archive") and not step.run.check_mode:
         for _key in list_mislabelled_keys(step):
             yield "2: a signing key is offered to the vault"
+
+
+def _is_restored(step: Transition, key_id: str, sealed_key: str) -> bool:
+    """Return whether a merge, which sees no host, has put back an archive against which the vault has no new entry."""
+    rollback = step.find_merged_rollback()
+    if rollback is None or sealed_key not in rollback.newer.objects:
+        return False
+    return f"signing/{key_id}" not in step.before.vault.objects.keys() - rollback.newer.objects.keys()
 
 
 def list_mislabelled_keys(step: Transition) -> Iterator[tuple[str, Key]]:

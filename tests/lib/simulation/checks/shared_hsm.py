@@ -116,7 +116,7 @@ def _has_sharer_in_run(step: Transition, host: Host, name: str) -> bool:
 
 def check_last_user_destroys(step: Transition) -> Iterator[str]:
     """Require that a key is gone once every host that may have used it has given it up."""
-    if step.ledger.was_vault_restored:  # the vault may lack users, so that the product destroys nothing
+    if step.ledger.has_unmerged_rollback:  # the vault may lack users, so that the product destroys nothing
         return
     leavers = list(step.list_token_leavers())
     for host, name in leavers:

@@ -13,7 +13,7 @@ from cryptography import x509
 
 from simulation.faults import Fault
 from simulation.hosts import TOKEN_KEYS, Host
-from simulation.ledger import Key, Ledger, State
+from simulation.ledger import Key, Ledger, Rollback, State
 from simulation.player.runs import Outcome, Run
 from simulation.world import World
 
@@ -62,6 +62,13 @@ class Transition:
     def is_current(self, state: State) -> bool:
         """Return whether no file and no vault object has changed since the run."""
         return state.files == self.after.files and state.vault.objects == self.after.vault.objects
+
+    def find_merged_rollback(self) -> Rollback | None:
+        """Return the rollback whose newer file this run has tried to merge into the fleet's vault."""
+        if self.run.check_mode or self.is_mistyped:
+            return None
+        path = self.run.variables.get("keyops_vault_copy")
+        return next((rollback for rollback in self.ledger.rollbacks if str(rollback.path) == path), None)
 
     def list_changed_files(self) -> list[str]:
         """Return the paths of the files that the run has created, changed or removed."""

@@ -14,7 +14,7 @@ from simulation.player.runs import Run
 from simulation.remedies import hosts, incidents, people
 from simulation.remedies.registry import action, follow, run_and_follow
 from simulation.runner import Manner, Simulation
-from simulation.steps import agents, events, keys, retention
+from simulation.steps import agents, backups, keys, retention
 from simulation.token_reader import TokenObject
 
 #: One run of these does all that they can do. The others are procedures, which are repeated until they succeed.
@@ -37,7 +37,7 @@ def run(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Run another playbook. If a procedure fails, it is repeated later like any unfinished one."""
     other = Run(remedy["playbook"], read_variables(remedy))
     if other.variables.get("keyops_vault_copy") == "FILE":
-        _merge_newer_vault(simulation)
+        backups.merge_newer_vault(simulation)
     elif other.playbook == "decide":
         retention.carry_out(simulation, people.find_decision(simulation, remedy["keyops_decision_id"]), Manner())
         follow(simulation, other, simulation.last.outcome)
@@ -48,12 +48,6 @@ def run(simulation: Simulation, remedy: dict, failed: Run) -> None:
         run_and_follow(simulation, other)
     elif not simulation.run(other).succeeded and other.variables:
         simulation.unfinished[f"remedy-{other.playbook}"] = other
-
-
-def _merge_newer_vault(simulation: Simulation) -> None:
-    """Merge the file that a backup has replaced, if there is one."""
-    for newer in simulation.notes.get("newer vaults", [])[-1:]:
-        events.merge_newer_vault(simulation, newer)
 
 
 @action

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from simulation.steps import (
     agents,
+    backups,
     cas,
     disks,
     employees,
@@ -33,6 +34,7 @@ from simulation.steps.registry import STEPS
 __all__ = [
     "STEPS",
     "agents",
+    "backups",
     "cas",
     "disks",
     "employees",

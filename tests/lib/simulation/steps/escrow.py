@@ -10,7 +10,7 @@ from simulation.choices import Choices, NotApplicable
 from simulation.people import ESCROW_GROUP
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
-from simulation.steps import events
+from simulation.steps import backups
 from simulation.steps.registry import step
 
 
@@ -39,14 +39,13 @@ def deposit_from_restored_vault(simulation: Simulation, choices: Choices) -> Non
     """Deposit new keys, restore a backup that lacks them, and deposit before and after the rollback is accepted."""
     _require_escrow_group(simulation)
     manner = Manner.choose(choices)
-    events.back_up(simulation, choices)
+    backups.back_up(simulation, choices)
     simulation.run(Run("rotate", {"keyops_rotate_before": f"{simulation.world.clock.now():%Y-%m-%dT%H:%M:%SZ}"}))
     _write_deposit(simulation, Manner())
 
-    events.restore_vault(simulation, simulation.notes["backups"][-1])
+    backups.restore_vault(simulation, simulation.notes["backups"][-1])
     _write_deposit(simulation, Manner())
-    if simulation.run(Run("merge", {"keyops_accept_rollback": "disk failure"})).succeeded:
-        simulation.notes["rollbacks"] = []
+    simulation.run(Run("merge", backups.ACCEPTANCE))
     _write_deposit(simulation, manner)
 
 

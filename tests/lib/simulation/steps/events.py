@@ -2,31 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Things break and are repaired, and backups are made and restored."""
+"""Things break and are repaired."""
 
 from __future__ import annotations
 
-import copy
-import shutil
-from dataclasses import dataclass
 from pathlib import Path
 
 from simulation.choices import Choices, NotApplicable
 from simulation.hosts import RESTARTED_SERVICES
-from simulation.ledger import Told
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.steps import inventory
 from simulation.steps.registry import step
-from simulation.vault_reader import copy_vault
-
-
-@dataclass(frozen=True)
-class VaultCopy:
-    """A copy of the vault, and what the product had been told by then."""
-
-    path: Path
-    told: Told
 
 
 @step("outages", weight=2)
@@ -129,82 +116,3 @@ def lose_ca_records(simulation: Simulation, _choices: Choices) -> None:
         raise NotApplicable
     authority.lose_records()
     simulation.ledger.forget_lost_revocations()
-
-
-@step("backups", weight=2)
-def back_up(simulation: Simulation, _choices: Choices) -> None:
-    """Back up the vault and every host."""
-    backups = simulation.notes.setdefault("backups", [])
-    directory = simulation.world.directory / "backups" / str(len(backups))
-    directory.mkdir(parents=True, mode=0o700)
-    for host in simulation.world.hosts:
-        shutil.copytree(host.disk, directory / host.directory.name)
-    copy_vault(simulation.world.vault_path, directory / "vault.db")
-    backups.append(VaultCopy(directory / "vault.db", copy.deepcopy(simulation.ledger.told)))
-
-
-def _choose_backup(simulation: Simulation, choices: Choices) -> VaultCopy:
-    return choices.one("age", dict(enumerate(simulation.notes.get("backups", [])[::-1])))
-
-
-@step("backups", weight=1.5)
-def restore_host_backup(simulation: Simulation, choices: Choices) -> None:
-    """Restore a host's whole disk or copy its old key files back, and reboot it."""
-    directory = _choose_backup(simulation, choices).path.parent
-    host = choices.one("host", [host for host in simulation.world.hosts if (directory / host.directory.name).exists()])
-    backup = directory / host.directory.name
-    if choices.flag("only_keys", 0.4):
-        shutil.copytree(backup / "keys", host.keys_dir, dirs_exist_ok=True)
-    else:
-        shutil.rmtree(host.disk)
-        shutil.copytree(backup, host.disk)
-    host.reboot()
-
-
-@step("backups", weight=1.5)
-def restore_vault_backup(simulation: Simulation, choices: Choices) -> None:
-    """Put an old backup in the vault's place, and keep the newer file."""
-    restore_vault(simulation, _choose_backup(simulation, choices))
-
-
-def restore_vault(simulation: Simulation, backup: VaultCopy) -> None:
-    """Put this backup in the vault's place, and forget what the product was told since."""
-    ledger = simulation.ledger
-    newer = simulation.notes.setdefault("newer vaults", [])
-    path = backup.path.with_name(f"newer-{len(simulation.notes['backups'])}-{len(newer)}.db")
-    copy_vault(simulation.world.vault_path, path)
-    newer.append(VaultCopy(path, ledger.told))
-
-    copy_vault(backup.path, simulation.world.vault_path)
-    ledger.was_vault_restored = True
-    ledger.forgotten_holds.update(ledger.told.holds)
-    ledger.told = copy.deepcopy(backup.told)
-    ledger.forget_lost_revocations()
-    simulation.notes["rollbacks"] = [simulation.world.controller]
-
-
-@step("backups", weight=5)
-def accept_rollback(simulation: Simulation, choices: Choices) -> None:
-    """Accept a restored backup, after merging the newer file if the operator thinks of it."""
-    if not simulation.notes.get("rollbacks"):
-        raise NotApplicable
-    merges = choices.flag("merge", 0.6)
-    manner = Manner.choose(choices)
-    newer = simulation.notes["newer vaults"][-1]
-    if merges:
-        merge_newer_vault(simulation, newer)
-    if simulation.run(Run("merge", {"keyops_accept_rollback": "disk failure"}), manner).succeeded:
-        simulation.notes["rollbacks"] = []
-
-
-def merge_newer_vault(simulation: Simulation, newer: VaultCopy) -> None:
-    """Merge the file that a backup has replaced, and vouch for it if the run asks for that."""
-    variables = {"keyops_vault_copy": str(newer.path)}
-    outcome = simulation.run(Run("merge", variables))
-    requests = [remedy for remedy in outcome.remedies if remedy["action"] == "repeat"]
-    if requests:
-        reasons = {name: "disk failure" for name in requests[0] if name.startswith("keyops_")}
-        outcome = simulation.run(Run("merge", {**variables, **reasons}))
-    if outcome.succeeded:
-        simulation.ledger.told.holds.update(newer.told.holds)
-        simulation.ledger.told.stolen.update(newer.told.stolen)

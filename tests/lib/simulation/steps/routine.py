@@ -10,7 +10,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from simulation.choices import Choices
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
-from simulation.steps import events
+from simulation.steps import backups
 from simulation.steps.registry import step
 
 
@@ -41,7 +41,7 @@ def fleet(simulation: Simulation, choices: Choices) -> None:
         source, target = clusters[shared]
         target.copy_key(source, shared)
         simulation.run(Run("provision"))
-    events.back_up(simulation, choices)
+    backups.back_up(simulation, choices)
 
 
 @step("routine", weight=6)
