@@ -435,7 +435,7 @@ class LifecycleAction(ModuleRunner):
         if vault is not None:
             open_vaults.callback(vault.close)
             self._vaults = [*self._vaults, vault]
-        if vault is not None and options and not vault.address.startswith("request_file "):
+        if isinstance(vault, Vault) and options and not vault.address.startswith("request_file "):
             vault.evidence.read_expected = partial(expected_heads.read, self._templar, self._variables, options, vault)
         return vault
 
