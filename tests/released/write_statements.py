@@ -20,6 +20,7 @@ from hsm import token_scene
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 
 
@@ -100,7 +101,7 @@ class Writer:
         agent, key_id = self.archive("frozen")[0], self.ids["frozen"]
         with story.open_vault({"path": str(self.path)}) as vault:
             freezes.freeze(vault, key_id, "a test")
-            self.ids["freeze"] = freezes.find_frozen(vault, [key_id])[key_id].freeze_id
+            self.ids["freeze"] = freeze_standing.find_frozen(vault, [key_id])[key_id].freeze_id
         agent.lift(self.path, key_id, self.ids["freeze"])
 
     def write_deposit(self) -> None:

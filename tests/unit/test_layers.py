@@ -295,6 +295,31 @@ def test_only_the_builders_and_the_catalogue_spell_vault_paths() -> None:
     assert find_files_with(r"\bpaths\.[A-Z_]+( \+|\})") == set()
 
 
+#: The readers and paths of the notes from which the ledger computes a standing, and who else may use each.
+NOTES_OF_STANDING = {
+    r"bans\.parse|host_states\.(read|parse)_reports?|departures\.(read_key_owners|parse_report)": set(),
+    r"reported_revocations\.find|revoked_cas\.read_index": set(),
+    r"paths\.(host_state|owner_state|departed_key|revocation|reported_revocation|tainted_ca|affected_ca)": set(),
+    r"paths\.(HOST_STATES|OWNER_STATES|DEPARTED_KEYS|REVOKED|REPORTED_REVOCATIONS|TAINTED_CAS|AFFECTED_CAS)": set(),
+    r"paths\.(ban|BANS)": {"vault_facts", "vault_merge"},  # for a finding, and for the plan of a merge
+    r"departures\.read_states": {"departure"},  # writes the next report
+    # These show the stored freezes, or have agents sign them.
+    r"freezes\.read_contents": {"freeze_lift", "key_archive_info", "recovery_agents"},
+    # Each of these answers has only some of the causes of a revocation.
+    r"certificate_standing\.find_revoked_in_incidents": {"revocations"},
+    r"certificate_standing\.find_directly_revoked": {"host_retirement", "split_addresses"},
+    r"certificate_standing\.(find_from_revoked_cas|read_cas)": {"revoked_issuers"},
+}
+
+
+def test_rules_ask_the_ledger_for_a_standing() -> None:
+    rules = [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if "_ledger" not in path.parts]
+    sources = {path: "\n".join([path.read_text(), *own(path)]) for path in rules}
+    for names, allowed in NOTES_OF_STANDING.items():
+        users = {path.stem for path, source in sources.items() if re.search(rf"({names})\b", source)}
+        assert users == allowed, names
+
+
 def test_only_one_file_uses_private_parts_of_ansible() -> None:
     members = r"\.(_display|_play_context|_shared_loader_obj|_execute_module|raw_get|get_play|get_ds)\b"
     assert find_files_with(members) == {"ansible_internals.py"}

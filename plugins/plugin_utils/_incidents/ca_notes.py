@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Index the CAs whose keys are tainted and those below them, so that their certificates are found (revoked_cas.py).
+"""Index the CAs whose keys are tainted and those below them, so that certificate_standing.py finds what they issued.
 
 A host may forge the certificates that it shows, and must not make another CA's certificates count as revoked. So a key
 identifier is computed from the CA's public key, and never copied from a certificate. A subordinate CA is noted only if

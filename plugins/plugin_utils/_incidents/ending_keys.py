@@ -20,10 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, key_movements
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    host_states,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, key_movements, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -76,9 +73,7 @@ def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
 
     # The host that proved possession of a shared key may have been retired first.
     provers = {proof.key_id: proof.host for proof in KeyEvidence(vault, claimed).register_proofs}
-    states = host_states.read_all(vault, provers.values())
-    retired = {name for name, known in states.items() if known.state == host_states.RETIRED}
-    retired.update(host.leaving)
+    retired = standing.find_retired(vault, provers.values()).union(host.leaving)
     inherited = {key_id for key_id, prover in provers.items() if prover in retired}
     key_ids = own | inherited
 

@@ -16,8 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    host_states,
     key_notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
@@ -44,7 +44,7 @@ def warn_if_no_keys_known(vault: Vault, host: str, key_ids: Collection[str]) -> 
 
 def list_in_service(vault: Vault, hosts: Iterable[str]) -> list[str]:
     """Return the given hosts that are neither compromised nor retired, sorted."""
-    states = host_states.read_all(vault, hosts)
+    states = standing.read_hosts(vault, hosts)
     return sorted(host for host, state in states.items() if not state.is_out_of_service)
 
 

@@ -18,9 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import (
     event_index,
 )
@@ -92,7 +90,7 @@ def explain(vault: Vault, events: Iterable[Event]) -> str | None:
 
 def _find_open(vault: Vault, states: Mapping[str, str]) -> set[str]:
     lost = {key_id for key_id, state in states.items() if state == _LOST}
-    return lost - bans.find(vault, lost)
+    return lost - standing.find_banned(vault, lost)
 
 
 def _read_states(vault: Vault) -> dict[str, str]:

@@ -31,7 +31,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
     Placement,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
@@ -47,7 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import KeyFacts, Rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import released_disk_keys, slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 

@@ -21,10 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-    host_states,
     shared_key_hosts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -71,7 +69,7 @@ def find_conflict(asker: ManagedHost, item: Mapping[str, Any], found_id: str | N
     """Return the conflict that arises if the host finds this key, or none, for an item. None means that it may."""
     shared_key = hsm_keys.read_item(item)
     vault = asker.vault
-    if vault is None or shared_key is None or (found_id and bans.find(vault, [found_id])):
+    if vault is None or shared_key is None or (found_id and standing.find_banned(vault, [found_id])):
         return None
     hosts = holders.list_hsm_hosts(vault, shared_key.hsm, shared_key.identity)
     if asker.name in hosts and found_id in holdings.find_token_keys(vault, asker.name).list_key_ids(
@@ -94,11 +92,11 @@ def find_conflict(asker: ManagedHost, item: Mapping[str, Any], found_id: str | N
 def _iterate_binding_keys(asker: ManagedHost, vault: Vault, host: str, shared_key: SharedKey) -> Iterator[str]:
     """Yield the IDs of the keys that a host has as this shared key. One that the inventory lacks counts too."""
     key_ids = holdings.find_token_keys(vault, host).list_key_ids(shared_key.identity)
-    if not key_ids or host_states.read(vault, host).is_out_of_service:
+    if not key_ids or standing.read_host(vault, host).is_out_of_service:
         return
     if host in asker.all_names and shared_key not in asker.read_shared_keys(host):
         return
-    banned = bans.find(vault, key_ids)
+    banned = standing.find_banned(vault, key_ids)
     yield from (key_id for key_id in key_ids if key_id not in banned)
 
 

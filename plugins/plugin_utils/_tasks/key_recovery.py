@@ -45,7 +45,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     disk_requests,
     layered_approvals,
     other_owners,
-    released_disk_keys,
     request_files,
     stored_requests,
     vault_contents,
@@ -54,7 +53,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    observed_keys,
+    records,
+    released_disk_keys,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault

@@ -36,7 +36,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
     disk_requests,
     layered_approvals,
-    released_disk_keys,
     request_files,
     stored_requests,
 )
@@ -53,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     decisions,
     destroyed_archives,
     records,
+    released_disk_keys,
     write_offs,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey

@@ -28,9 +28,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import k
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import (
     merge_report,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import lost_bans, merge
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import lost_bans, merge, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
     destroyed_archives,
     records,
 )
@@ -210,7 +209,7 @@ def _compare(
     agents = _list_agents(task, [task.vault, copy] if is_trusted else [task.vault])
     certificates = {agent_id: agent.certificates for agent_id, agent in agents.items()}
     dismissed = set(task.params["dismiss_bans"])
-    if bans.list_all(copy) - bans.list_all(task.vault):  # only then is the log read
+    if standing.list_banned(copy) - standing.list_banned(task.vault):  # only then is the log read
         dismissed |= lost_bans.list_dismissed(task.vault)
     return Comparison(copy, task.vault, is_trusted, certificates, set(map(paths.ban, dismissed))), agents
 

@@ -13,8 +13,11 @@ from simulation.player import modules
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultFull
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import Statistics
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    location_notes,
+    released_disk_keys,
+    slot_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import escrow_deposit
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

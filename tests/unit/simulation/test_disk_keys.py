@@ -23,8 +23,7 @@ from simulation.player.runs import Run
 from simulation.player.templating import COLLECTION
 from simulation.vault_reader import VaultContents
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import released_disk_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import released_disk_keys, slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

@@ -29,9 +29,8 @@ def add(vault: Vault, address: str, host: str, inventory_hosts: Collection[str])
 
     def revise(table: journal.Table) -> journal.Entries:
         entries = {**table.entries, host: {"added": times.format_time(times.now())}}
-        for name, state in standing.read_hosts(vault, table.entries.keys() - inventory_hosts).items():
-            if state.is_out_of_service:
-                del entries[name]
+        for name in standing.find_out_of_service(vault, table.entries.keys() - inventory_hosts):
+            del entries[name]
         return entries
 
     journal.update(vault, paths.address_hosts, _hash(address), revise)

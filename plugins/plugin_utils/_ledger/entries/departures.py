@@ -47,14 +47,6 @@ def parse_report(content: bytes) -> tuple[str, str]:
     return report["key_owner"], RETURNED if report["state"] == RETURNED else LEFT
 
 
-def find_owners(vault: Vault | None, owners: Iterable[str]) -> frozenset[str]:
-    """Return the normalized names of those owners who have left; none without a vault."""
-    names = list(owners)
-    if vault is None or not names:
-        return frozenset()
-    return frozenset(owner for owner, state in read_states(vault, names).items() if state == LEFT)
-
-
 def add_state(vault: Vault, owner: str, state: str, reason: str) -> None:
     """Record that an owner has left or has returned."""
     name = normalize(owner)
@@ -75,16 +67,6 @@ def read_key_owners(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
     """Return, by key ID, the owner at whose departure each key was marked. The owner may have returned since."""
     marks = notes.read(vault, map(paths.departed_key, key_ids), _KEY_FORMAT, ("key_id", "key_owner"))
     return {mark["key_id"]: mark["key_owner"] for mark in marks}
-
-
-def find_keys(vault: Vault | None, key_ids: Iterable[str]) -> frozenset[str]:
-    """Return the IDs of the given keys whose owners have left and have not returned; none without a vault."""
-    if vault is None:
-        return frozenset()
-    note_paths = [paths.departed_key(key_id) for key_id in key_ids]
-    marks = list(notes.read(vault, note_paths, _KEY_FORMAT, ("key_id", "key_owner")))
-    departed = find_owners(vault, (mark["key_owner"] for mark in marks))
-    return frozenset(mark["key_id"] for mark in marks if mark["key_owner"] in departed)
 
 
 def set_unfinished(vault: Vault, owner: str, is_unfinished: bool) -> None:

@@ -4,34 +4,24 @@
 
 """Freeze keys whose archive must not be used, because the vault holds evidence that they have signed.
 
-A key is frozen if any freeze object exists under its ID. An unreadable object counts too. Otherwise an attacker who can
-corrupt or misname an object could unfreeze a key, whereas a wrong freeze only causes a delay until a quorum unfreezes
-the key.
-
-A quorum of agents unfreezes a key by approving its current set of freezes (_statements/lift_statement.py). That applies
-to the revisions of the key's record that name these agents. One more freeze puts all freezes back in force. Freezes do
-not protect against the vault itself.
+This file stores the freezes, and reads the agents' approvals to unfreeze. freeze_standing.py evaluates both.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import SigningRegisterRefused, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import SigningRegisterRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import Freeze
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import can_reach_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     alarms,
-    current_revisions,
     records,
     signing_register,
 )
@@ -43,26 +33,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 RevisionsByKey = Mapping[str, Iterable[records.RevisionOrProblem]]
 #: The number of unfreeze approvals that are read for each agent. A later one replaces an invalid earlier one.
 MAX_APPROVALS_PER_AGENT = 4
-
-
-@dataclass(frozen=True)
-class FrozenKey:
-    """A key that has freezes, and has not been unfrozen for every revision of its record.
-
-    Attributes:
-        first: The key's first freeze.
-        freeze_id: The ID of the key's current set of freezes, which an unfreeze approval names.
-        lifted_for: The numbers of the revisions for which a quorum has unfrozen the key.
-    """
-
-    first: Freeze
-    freeze_id: str
-    lifted_for: frozenset[int] = frozenset()
-
-    @property
-    def reason(self) -> str:
-        """The reason that was given when the key's recovery was first blocked."""
-        return self.first.reason
 
 
 def freeze(vault: Vault, key_id: str, reason: str, evidence: Iterable[str] = ()) -> Freeze:
@@ -104,73 +74,6 @@ def read_contents(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]
     return numbered.read(vault, paths.freeze, key_ids)
 
 
-def find_frozen(
-    vault: Vault, key_ids: Iterable[str], revisions_by_key: RevisionsByKey | None = None
-) -> dict[str, FrozenKey]:
-    """Return the given keys whose recovery is blocked (frozen), by key ID.
-
-    This includes keys for which a quorum has lifted the block for only some revisions of the archive record.
-
-    Args:
-        revisions_by_key: The revisions of these keys' archive records, if the caller has already read them.
-    """
-    return evaluate_freezes(vault, read_contents(vault, key_ids), revisions_by_key)
-
-
-def evaluate_freezes(
-    vault: Vault, contents_by_key: Mapping[str, Sequence[bytes]], revisions_by_key: RevisionsByKey | None = None
-) -> dict[str, FrozenKey]:
-    """Return the keys whose recovery is still blocked (frozen) for at least one revision of their archive record.
-
-    Args:
-        contents_by_key: By key ID, the stored freezes. The recovery agents' approvals to lift them are read here.
-        revisions_by_key: The revisions of these keys' archive records, if the caller has already read them.
-    """
-    freeze_ids = {}
-    for key_id, contents in contents_by_key.items():
-        if contents:
-            freeze_ids[key_id] = freeze_format.compute_freeze_id(key_id, contents)
-    if not freeze_ids:
-        return {}
-
-    if revisions_by_key is None:
-        revisions_by_key = _read_revisions_if_permitted(vault, freeze_ids)
-    valid = _list_valid_by_key(revisions_by_key, freeze_ids)
-    unfrozen = _read_unfrozen_revisions(vault, freeze_ids, valid)
-
-    frozen = {}
-    for key_id, freeze_id in freeze_ids.items():
-        all_numbers = {revision.number for revision in valid[key_id]}
-        if unfrozen[key_id] and unfrozen[key_id] == all_numbers:
-            continue
-        first_freeze = freeze_format.parse(key_id, 1, contents_by_key[key_id][0])
-        frozen[key_id] = FrozenKey(first_freeze, freeze_id, unfrozen[key_id])
-    return frozen
-
-
-def find_fully_frozen(
-    vault: Vault, key_ids: Iterable[str], revisions_by_key: RevisionsByKey | None = None
-) -> dict[str, FrozenKey]:
-    """Return the given keys whose recovery is blocked (frozen) for every revision of their archive record.
-
-    Args:
-        revisions_by_key: The revisions of these keys' archive records, if the caller has already read them.
-    """
-    frozen = find_frozen(vault, key_ids, revisions_by_key)
-    return {key_id: frozen_key for key_id, frozen_key in frozen.items() if not frozen_key.lifted_for}
-
-
-def list_usable(revisions: Iterable[records.RevisionOrProblem], frozen_key: FrozenKey | None) -> list[Record]:
-    """Return the valid revisions of a key's archive record that may be used to recover it.
-
-    If its recovery is blocked (``frozen_key``), these are only the revisions for which a quorum has lifted the block.
-    """
-    valid = records.list_valid(revisions)
-    if frozen_key is None:
-        return valid
-    return [revision for revision in valid if revision.number in frozen_key.lifted_for]
-
-
 def read_unfreeze_approvals(
     vault: Vault, freeze_ids: Mapping[str, str], agent_ids: Mapping[str, Iterable[str]]
 ) -> dict[str, dict[str, list[bytes]]]:
@@ -197,76 +100,9 @@ def read_unfreeze_approvals(
     return envelopes
 
 
-def _read_revisions_if_permitted(vault: Vault, key_ids: Iterable[str]) -> RevisionsByKey:
-    """Return the revisions of these keys' archive records, or none if the vault credential may not read them."""
-    try:
-        return records.read_revisions(vault, key_ids)
-    except VaultForbidden:
-        # Without the records it is unknown which agents may unfreeze a key, so all freezes stay in force.
-        return {}
-
-
-def _list_valid_by_key(revisions_by_key: RevisionsByKey, key_ids: Iterable[str]) -> dict[str, list[Record]]:
-    """Return the valid revisions of each key's archive record; a key that is not in ``revisions_by_key`` has none."""
-    return {key_id: records.list_valid(revisions_by_key.get(key_id, ())) for key_id in key_ids}
-
-
-def _read_unfrozen_revisions(
-    vault: Vault, freeze_ids: Mapping[str, str], valid: Mapping[str, Sequence[Record]]
-) -> dict[str, frozenset[int]]:
-    """Return, by key ID, the numbers of the archive record revisions for which a quorum has unblocked recovery.
-
-    Args:
-        freeze_ids: By key ID, the ID of the current set of freezes (blocks on recovery), which an approval must name.
-        valid: By key ID, the valid revisions of the archive record.
-    """
-    agent_ids = {key_id: collect_agent_ids(revisions) for key_id, revisions in valid.items()}
-    try:
-        approvals = read_unfreeze_approvals(vault, freeze_ids, agent_ids)
-    except VaultForbidden:
-        # A server with the policies of an earlier release cannot store unfreeze approvals.
-        approvals = {}
-    superseded = current_revisions.find_superseded(vault, valid)
-
-    unfrozen = {}
-    for key_id, revisions in valid.items():
-        poll = lift_statement.build_poll(key_id, freeze_ids[key_id], approvals.get(key_id, {}))
-        unfrozen[key_id] = find_unfrozen_revisions(revisions, poll, superseded[key_id])
-    return unfrozen
-
-
 def collect_agent_ids(revisions: Iterable[Record]) -> set[str]:
     """Return the IDs of all recovery agents that these archive records name."""
     return {agent.agent_id for agent in records.list_agents(revisions)}
-
-
-def find_unfrozen_revisions(valid: Sequence[Record], poll: Poll, superseded: Collection[int]) -> frozenset[int]:
-    """Return the numbers of the revisions of a key's archive record for which a quorum has voted to unblock recovery.
-
-    Revisions with the same encrypted key are unblocked together or not at all. Otherwise attackers could copy a
-    revision with their own certificates, unblock the copy, and recover the key with the secret shares of the genuine
-    revision. A revision whose agents could never form a quorum recovers nothing, so it holds back no other. Neither
-    does one whose agents have handed their shares to successors (successions.py).
-
-    Args:
-        poll: The recovery agents' votes to unblock (unfreeze) the key. The quorum of one recovery group suffices.
-        superseded: The numbers of the revisions whose secret shares were handed to successors or destroyed.
-    """
-    approved = set()
-    for revision in valid:
-        if any(count_votes(group, poll).has_quorum for group in revision.groups):
-            approved.add(revision.number)
-
-    blocked_sealed_keys = set()
-    for revision in valid:
-        if revision.number not in approved and revision.number not in superseded and can_reach_quorum(revision):
-            blocked_sealed_keys.add(revision.sealed_key)
-
-    unfrozen = set()
-    for revision in valid:
-        if revision.number in approved and revision.sealed_key not in blocked_sealed_keys:
-            unfrozen.add(revision.number)
-    return frozenset(unfrozen)
 
 
 def require_not_archived(vault: Vault, log: TaskLog, signing_keys: Mapping[str, bytes]) -> None:
@@ -321,9 +157,3 @@ def raise_alarm(vault: Vault, log: TaskLog, archived: Sequence[Record]) -> None:
         f"frozen if the key itself signed that registration. Revoke its certificates and {remedy}: its "
         f"signatures can no longer be trusted{conversion}"
     )
-
-
-def offer_unfreezing(key_id: str) -> str:
-    """Return the remedy for a frozen key, which completes "Have ..."."""
-    text = f"its agents unfreeze it (playbook agents with keyops_unfreeze={key_id} and keyops_reason)"
-    return offer(text, "run", playbook="agents", keyops_unfreeze=key_id, keyops_reason="REASON")

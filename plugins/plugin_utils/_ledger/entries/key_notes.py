@@ -235,12 +235,6 @@ def warn_of_reappeared_keys(vault: Vault, host: str, keys: Mapping[str, str]) ->
     return warnings
 
 
-def find_revoked(vault: Vault, digests: Iterable[str]) -> set[str]:
-    """Return the given certificate digests that the vault records as revoked."""
-    existing = vault.exists(paths.revocation(digest) for digest in digests)
-    return {path.removeprefix(paths.REVOKED) for path in existing}
-
-
 def has_revocations(vault: Vault) -> bool:
     """Return whether the vault notes any revocation."""
     return bool(vault.list(paths.REVOKED, limit=1))

@@ -18,6 +18,11 @@ from rotation.removal_site import Site
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificate_standing,
+    freeze_standing,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     alarms,
     bans,
@@ -69,27 +74,27 @@ def list_losses(result):
 RESTRICTIONS = {
     f"ban of key {DIGEST}": (
         lambda vault: bans.add(vault, {DIGEST: ""}, "stolen"),
-        lambda vault: bans.find(vault, [DIGEST]),
+        lambda vault: standing.find_banned(vault, [DIGEST]),
     ),
     f"freeze of key {DIGEST}": (
         lambda vault: freezes.freeze(vault, DIGEST, "it signs"),
-        lambda vault: freezes.find_frozen(vault, [DIGEST]),
+        lambda vault: freeze_standing.find_frozen(vault, [DIGEST]),
     ),
     f"revocation of certificate {DIGEST}": (
         lambda vault: key_notes.add_revocations(vault, {DIGEST: "issuer"}),
-        lambda vault: key_notes.find_revoked(vault, [DIGEST]),
+        lambda vault: certificate_standing.find_revoked_in_incidents(vault, [DIGEST]),
     ),
     "host web1 (compromised)": (
         lambda vault: host_states.add(vault, "web1", host_states.COMPROMISED, "intrusion"),
-        lambda vault: host_states.read(vault, "web1").is_compromised,
+        lambda vault: standing.read_host(vault, "web1").is_compromised,
     ),
     "host web1 (retired)": (
         lambda vault: host_states.add(vault, "web1", host_states.RETIRED, "replaced"),
-        lambda vault: host_states.read(vault, "web1").is_out_of_service,
+        lambda vault: standing.read_host(vault, "web1").is_out_of_service,
     ),
     f"owner {OWNER} (left)": (
         lambda vault: departures.add_state(vault, OWNER, departures.LEFT, "resigned"),
-        lambda vault: departures.find_owners(vault, [OWNER]),
+        lambda vault: standing.find_departed_owners(vault, [OWNER]),
     ),
 }
 
@@ -154,7 +159,7 @@ def test_later_reports_about_a_host_yield_only_to_a_new_restriction(site, copy, 
                 host_states.add(vault, "web1", state, str(path))
     merge(site, copy, accept_rollback="disk failure")
     with site.open_vault() as vault:
-        assert host_states.read(vault, "web1").state == expected
+        assert standing.read_host(vault, "web1").state == expected
     assert not merge(site, copy, accept_rollback="disk failure")["changed"]
 
 
@@ -185,7 +190,7 @@ def test_the_certificates_of_a_stolen_ca_count_as_revoked_again(site, copy, tmp_
             ca_notes.record_reported(vault, [root], [canonical.hash_bytes(root)], "keyCompromise")
     merge(site, copy, accept_rollback="disk failure")
     with site.open_vault() as vault:
-        assert revoked_cas.read(vault, [ca_id]).invalidates(ca_id)
+        assert certificate_standing.read_cas(vault, [ca_id]).invalidates(ca_id)
 
 
 def test_an_unfinished_departure_stays_unfinished(site, copy):
@@ -204,7 +209,7 @@ def test_a_copy_with_a_forged_statement_restores_nothing(site, copy):
     result = merge(site, copy, accept_rollback="disk failure")
     assert len(result["left"]) == len(list_losses(result)) == 1
     with site.open_vault() as vault:
-        assert not bans.list_all(vault)
+        assert not standing.list_banned(vault)
 
 
 def test_a_rollback_does_not_vouch_for_the_file_of_another_vault(site, tmp_path):
