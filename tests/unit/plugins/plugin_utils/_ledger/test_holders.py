@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     chosen_certificates,
     host_states,
     key_notes,
+    location_notes,
     signing_register,
     token_users,
 )
@@ -139,6 +140,13 @@ def test_a_sharer_has_both_keys_during_a_switch_until_it_releases_them(vault: Co
 def test_two_keys_of_one_location_do_not_hide_each_other(vault: CountingVault) -> None:
     key_ids = [register(vault), register(vault)]
     assert holders.find_token_users(KeyEvidence(vault, key_ids), []) == {key_id: {"web1"} for key_id in key_ids}
+
+
+def test_a_damaged_record_does_not_hide_a_host_without_a_journal(vault: CountingVault) -> None:
+    key_id = "1" * 64
+    location_notes.record_changes(vault, "web1", {URI: key_id}, location_notes.find_expected(vault, "web1"))
+    vault.create({paths.record(key_id, 1): b"{}"})
+    assert find_users(vault, key_id) == {"web1"}
 
 
 def test_a_certificate_is_needed_until_its_host_gives_the_key_up(vault: CountingVault) -> None:
