@@ -95,8 +95,16 @@ def test_another_vault_expects_only_its_own_heads(jobs):
     jobs.succeed("status")
 
 
-@pytest.mark.parametrize("playbook", ["provision", "rotate", "archive"])
-def test_an_ordinary_run_writes_again_what_the_host_can_prove(jobs, playbook):
+@pytest.mark.parametrize(
+    ("playbook", "signing_key"),
+    [
+        ("provision", "www"),
+        ("rotate", "www"),
+        ("archive", "www"),
+        pytest.param("rotate", "hsm-tls", marks=[pytest.mark.full, pytest.mark.needs("softhsm2")]),
+    ],
+)
+def test_an_ordinary_run_writes_again_what_the_host_can_prove(jobs, playbook, signing_key):
     def read_contents():
         with jobs.open_vault() as vault:
             registered = {
@@ -109,7 +117,10 @@ def test_an_ordinary_run_writes_again_what_the_host_can_prove(jobs, playbook):
     jobs.world.add_host("smtp")
     jobs.succeed("provision")
     jobs.back_up()
-    jobs.world.add_host("www", "old-files")
+    host = jobs.world.add_host("old-files")
+    if signing_key == "hsm-tls":
+        host.add_token()
+    host.add_item(signing_key)
     jobs.succeed("provision")
     before = read_contents()
     jobs.restore()
