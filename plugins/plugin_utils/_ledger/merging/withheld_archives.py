@@ -61,6 +61,8 @@ def find(copy: Vault, vault: Vault) -> dict[str, Reason]:
             reason = refusals.get(key_id)
             if any(revision.number > shared and revision.sealed_key in retired_since for revision in revisions):  # 2
                 reason = reason or Reason.DESTROYED
+            if key_id in ended_in_copy and _is_held_since(copy, vault, key_id):
+                reason = reason or Reason.DESTROYED  # a revision without shares must not supersede the held one
             if shared < len(vault_series[key_id]):  # 3
                 reason = reason or Reason.COLLISION
             if reason:
@@ -78,6 +80,12 @@ def _find_ended(vault: Vault, key_ids: Collection[str]) -> frozenset[str]:
     """Return the keys whose archives are destroyed, or are being destroyed."""
     marked = destroyed_archives.find_marked(vault, key_ids)
     return destroyed_archives.find(vault, marked).union(decisions.find_approved_for_destruction(vault, marked))
+
+
+def _is_held_since(copy: Vault, vault: Vault, key_id: str) -> bool:
+    """Return whether the vault has a hold on a key of which the copy knows nothing."""
+    holds = decisions.read_holds(vault, [key_id])[key_id]
+    return numbered.count_shared(decisions.read_holds(copy, [key_id])[key_id], holds) < len(holds)
 
 
 def _find_signing(vault: Vault, valid: records.ValidRevisions) -> set[str]:

@@ -169,6 +169,15 @@ def test_a_key_that_only_the_copy_knew_and_destroyed_stays_destroyed(site):
     assert site.company.read_status()["keys"][key_id]["obstacle"] == "destroyed"
 
 
+def test_a_key_that_is_held_since_the_restore_keeps_its_usable_revision(site):
+    site.company.hand_over("office", "anna", "dora")
+    site.destroy(site.key_id)
+    site.roll_back()
+    site.company.controller.run("key_hold", keys=[site.key_id], reason="a lawsuit")
+    assert {("record", "destroyed"), ("sealed_key", "revived")} <= list_named(site.merge())
+    assert site.company.recover(site.path, "first", ["anna", "ben"])
+
+
 def test_a_handover_does_not_revive_a_revision_that_the_vault_has_retired(site):
     site.company.hand_over("office", "anna", "dora")
     site.roll_back()

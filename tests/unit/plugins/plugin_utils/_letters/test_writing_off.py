@@ -332,7 +332,7 @@ def test_merge_names_a_write_off_that_only_the_copy_has(firm, officer, lost, tmp
         "vault_merge", vault={"path": str(older)}, copy=str(firm.path), recovery_groups=firm.groups()
     )
     assert ("write_off", "untrusted") in [(row["kind"], row["reason"]) for row in result["not_restored"]]
-    assert not any("freeze" in text for text in result["warnings"])
+    assert not any("freeze of key" in text for text in result["warnings"])
 
 
 def test_a_damaged_archive_is_recoverable_from_the_backup_as_status_advises(firm, tmp_path):

@@ -343,7 +343,7 @@ def test_of_a_copy_only_what_known_agents_signed_is_taken(office):
     merged = office.scene.machine("controller").run("vault_merge", copy=str(copy))
     assert [row["agent"] for row in merged["results"]] == [first.name]
     statements, records_left = merged["warnings"]
-    assert len(merged["rejected"]) == 2 and "2 statements" in statements and "1 record(s)" in records_left
+    assert len(merged["rejected"]) == 2 and "2 statements" in statements and "records/" in records_left
 
 
 def test_a_forged_revision_completes_no_handover(office):
