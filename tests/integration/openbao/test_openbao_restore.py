@@ -115,7 +115,9 @@ def test_a_merge_restores_what_a_snapshot_lacks(fleet: ServerFleet, tmp_path: Pa
         agent.files.prove(world.vault_path, vault=fleet.server.log_in(agent.name))
     fleet.succeed("migrator", "agents", keyops_letters_dir=str(world.desk / "letters"))
     fleet.succeed("auditor", "status")
-    fleet.succeed("auditor", "verify_log")
+    remedies = fleet.play("auditor", "audit").remedies
+    lost_heads = [remedy["digest"] for remedy in remedies if remedy["action"] == "accept_lost_head"]
+    fleet.succeed("auditor", "audit", keyops_known_lost_heads=lost_heads)
 
     merged = VaultContents(fleet.export("merged.db"))
     assert vault_facts.read(merged) == vault_facts.read(VaultContents(newer))
