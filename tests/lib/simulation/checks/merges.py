@@ -23,7 +23,8 @@ class Difference:
     """Something that the merged vault lacks.
 
     Attributes:
-        is_own: Whether the vault had it before the merge. Otherwise only the copy has it.
+        is_own: Whether the vault had it before the merge. Otherwise only the copy has changed it, and an unfinished
+            merge may have stopped at any of the copy's notes.
     """
 
     subject: Subject
@@ -83,7 +84,8 @@ def _compare_facts(vault: VaultContents, copy: VaultContents, merged: VaultConte
             accepted = [own.value, copied.value] if has_own_change else [copied.value]
 
         if result.value not in accepted and not _has_moved(subject, accepted, own_facts, shared_paths):
-            yield Difference(subject, f"is {result.value} instead of {accepted[0]}", is_own=own.value in accepted)
+            is_own = has_own_change or copied.source in shared_paths
+            yield Difference(subject, f"is {result.value} instead of {accepted[0]}", is_own)
 
 
 def _has_moved(subject: Subject, key_ids: list, own_facts: dict[Subject, Fact], shared_paths: set[str]) -> bool:
