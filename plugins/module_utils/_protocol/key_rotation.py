@@ -72,6 +72,8 @@ class PredecessorRow(TypedDict):
     signs: bool
     #: Its usage or its certificate shows that it is a CA's.
     is_ca: bool
+    #: The key itself is not bound to authentication or encryption, so only the issuers may show that.
+    may_be_issuer: bool
     #: The digest of the sealed key in this host's receipt.
     archived: str | None
     modified: str

@@ -51,6 +51,8 @@ def build_rows(
             replaced=replaced,
             signs=removal is not None and removal.reason is None,
             is_ca=is_ca,
+            # Tokens report every signing usage as "signature".
+            may_be_issuer=sealed_key is None and old.facts.bound_usage in (None, "signature"),
             archived=sealed_key,
             modified=old.modified or UNKNOWN_TIME,
         )

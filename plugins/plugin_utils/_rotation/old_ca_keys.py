@@ -20,7 +20,7 @@ def mark_predecessors(row: CheckedRow, is_issuer: Callable[[str], bool]) -> Chec
     predecessors = []
     for old in row["old"]:
         marked = old.copy()
-        if not old["archived"] and not old["is_ca"]:
+        if old["may_be_issuer"] and not old["is_ca"]:
             marked["is_ca"] = is_issuer(row["key"]) or is_issuer(old["key"])
         predecessors.append(marked)
     return {**row, "old": predecessors}

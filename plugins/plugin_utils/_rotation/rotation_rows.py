@@ -61,7 +61,7 @@ _INSPECTION_NULLABLE = (
     "leaf",
     "other_key_id",
 )
-_PREDECESSOR_FIELDS = {"key": str, "key_id": str, "modified": str, "signs": bool, "is_ca": bool}
+_PREDECESSOR_FIELDS = {"key": str, "key_id": str, "modified": str, "signs": bool, "is_ca": bool, "may_be_issuer": bool}
 _PREDECESSOR_NULLABLE = ("archived", "replaced")
 _RESULT_FIELDS = {"key": str, "state": str, "changed": bool}
 _RESULT_NULLABLE = ("key_id", "old_key_id", "old", "certificate", "problem")

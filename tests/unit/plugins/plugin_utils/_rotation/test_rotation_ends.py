@@ -261,6 +261,7 @@ def test_a_lying_host_logs_the_end_of_its_own_keys_only(rotated: RotationHost, s
         "modified": times.format_time(times.now()),
         "signs": True,
         "is_ca": False,
+        "may_be_issuer": False,
         "archived": None,
         "replaced": times.format_time(times.now()),
     }
