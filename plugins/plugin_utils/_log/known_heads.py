@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError, VaultRolledBack
@@ -146,14 +146,27 @@ def list_warnings(vault: Vault) -> list[str]:
     return [message] if message else []
 
 
-def require_current(vault: Vault, expected: Iterable[Head] = (), refused: str = "destroyed") -> None:
+def require_current(vault: Vault, expected: Collection[Head] = (), refused: str = "destroyed") -> None:
     """Raise VaultRolledBack if the vault's log lacks an event that it is known to have had.
 
     The message begins with "nothing was" and the verb ``refused``.
+
+    Args:
+        expected: The heads that a task names before it destroys archives. No acceptance covers their loss, because
+            anyone who can restore a backup can also forge that event.
     """
     message = explain_rollback(vault, expected)
     if message:
         raise VaultRolledBack(f"nothing was {refused}, because {message}")
+
+    lost = event_log.find_missing_heads(vault, expected) if expected else []
+    if lost:
+        digests = ", ".join(head.digest for head in lost)
+        remedy = offer("add these digests to keyops_known_lost_heads, or take them out of expected_heads", "correct")
+        raise VaultRolledBack(
+            f"nothing was {refused}, because the vault was rolled back: its log lacks the expected heads {digests}. "
+            f"If you have accepted that rollback, {remedy}"
+        )
 
 
 def forget(vault: Vault, heads: Iterable[Head]) -> None:

@@ -242,3 +242,15 @@ def test_the_certificate_lists_the_encrypted_shares_that_remain(firm):
     (left,) = json.loads(canonical.decode_base64(json.loads(path.read_text())["payload"]))["remaining"]
     assert [name.split("/")[1] for name in left["encrypted_shares"]] == [request_id, "handover"]
     assert left["records"] == [f"records/{firm.key_id}/{number}" for number in (1, 2)]
+
+
+def test_no_acceptance_in_the_log_hides_an_expected_head_from_a_destruction(firm):
+    decision_id = decide(firm)
+    with lost_by_a_restore(firm):
+        hold(firm)
+        with open_vault({"path": str(firm.path)}) as vault:
+            head = event_log.read_head(vault)
+    merge(firm, accept_rollback="anyone can write this")
+
+    with pytest.raises(VaultRolledBack, match="keyops_known_lost_heads"):
+        destroy(firm, decision_id, expected_heads=[{"number": head.number, "digest": head.digest}])
