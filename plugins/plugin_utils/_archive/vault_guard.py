@@ -233,8 +233,9 @@ def _explain_mismatch(host: str, inventory: Sequence[str], finding: str) -> Wron
     archive = offer("then run the playbook archive", "run", playbook="archive")
     return WrongVault(
         f"vault: {escape_controls(host)} has receipts for archived keys, but {finding}. Nothing was "
-        f"changed. {correct}. If it is right, because the other vault is lost or was created by mistake, or "
-        f"because this is an older backup, {accept} and {archive}: {command}"
+        f"changed. {correct}. If a backup was restored and a newer copy exists, merge that first "
+        "(docs/how-to/restore-a-backup.md). If the vault is right, because the other vault is lost or was created by "
+        f"mistake, or because this is an older backup, {accept} and {archive}: {command}"
     )
 
 

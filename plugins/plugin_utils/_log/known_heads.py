@@ -126,11 +126,13 @@ def _explain_lost_receipts(vault: Vault) -> str | None:
     if not lost or acceptances.is_recorded(vault):
         return None
     accept = offer("with -e keyops_accept_new_vault=REASON", "run", playbook="merge", keyops_accept_new_vault="REASON")
+    text = "run the playbook merge with any newer copy and -e keyops_accept_rollback=REASON"
+    merge = offer(text, "run", playbook="merge", keyops_vault_copy="FILE", keyops_accept_rollback="REASON")
     return (
         f"a receipt of this host shows that the vault was rolled back: it lacks event {lost[-1].number} "
         f"({lost[-1].digest[:16]}) and its archive, so later bans and holds may be missing too. If a backup was "
-        "restored, run the playbook merge with any newer copy and -e keyops_accept_rollback=REASON. If that finds no "
-        f"rollback, or the key was archived in another vault, run it {accept} (docs/how-to/restore-a-backup.md)"
+        f"restored, {merge}. If that finds no rollback, or the key was archived in another vault, run it {accept} "
+        "(docs/how-to/restore-a-backup.md)"
     )
 
 

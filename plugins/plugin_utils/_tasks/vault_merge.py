@@ -82,6 +82,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             copy = open_vault({"backend": "sqlite", "path": copy_path}, check_mode=True, may_create=False)
         with copy:
             result = _merge_copy(task, copy, reasons)
+            if acceptances.ROLLBACK in reasons:
+                _warn_of_incomplete_copy(task.vault, copy, result)
 
     if result["rejected"]:
         reasons = {}
@@ -97,6 +99,20 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if acceptances.ROLLBACK not in reasons:
         result["warnings"] += known_heads.list_warnings(task.vault)
     return dict(result)
+
+
+def _warn_of_incomplete_copy(vault: Vault, copy: Vault, result: protocol.Result) -> None:
+    """Report a copy that lacks a lost event too. It may be the wrong file, or only the best that is left."""
+    lost = event_log.find_missing_heads(copy, known_heads.find_unaccepted_heads(vault))
+    if not lost:
+        return
+    warning = (
+        f"The copy lacks the lost event {max(head.number for head in lost)} too, so it is an older file or another "
+        "vault's, and keys, bans and holds may still be missing. If there is a newer copy, keep it, and repeat this "
+        "command with it."
+    )
+    result["warnings"].append(warning)
+    result["summary"].append(f"INCOMPLETE: {warning}")
 
 
 def _read_reasons(params: protocol.Options) -> dict[str, str]:
@@ -126,7 +142,7 @@ def _accept_rollback(task: ControllerTask[protocol.Options], reason: str) -> tup
         Whether there was a rollback, and a line for the summary.
     """
     if not task.log.accept_rollback(reason):
-        return False, "There is no rollback to accept."
+        return False, "There is no rollback to accept, or it is already accepted."
     verb = "would be" if task.check_mode else "was"
     return True, f"The rollback {verb} accepted. {_AFTER_ROLLBACK}"
 

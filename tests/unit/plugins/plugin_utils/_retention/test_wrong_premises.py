@@ -254,3 +254,14 @@ def test_no_acceptance_in_the_log_hides_an_expected_head_from_a_destruction(firm
 
     with pytest.raises(VaultRolledBack, match="keyops_known_lost_heads"):
         destroy(firm, decision_id, expected_heads=[{"number": head.number, "digest": head.digest}])
+
+
+def test_merging_the_backup_itself_is_reported_and_the_newer_copy_can_follow(firm):
+    with lost_by_a_restore(firm) as newer:
+        key_id = firm.archive("mail2")
+    assert "INCOMPLETE" not in str(merge(firm, copy=newer, accept_rollback="a test", check_mode=True))
+
+    assert "INCOMPLETE" in str(merge(firm, copy=str(firm.directory / "backup.db"), accept_rollback="a test")["summary"])
+
+    merge(firm, copy=newer, accept_rollback="a test")
+    assert key_id in firm.read_status()["keys"]
