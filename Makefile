@@ -44,7 +44,7 @@ test: setup ## Lint, check types, and run the quick tests and one Molecule scena
 	@echo "Next, for the slower tests and real components (as root, it installs system packages): make test-system"
 
 .PHONY: test-system
-test-system: components ## Run the slower tests and those with real components; as root, install system packages (17 to 47 minutes)
+test-system: components ## Run the slower tests and those with real components; as root, install system packages
 	@$(run_stages) --jobs 3 $(system_stages)
 	@echo "Next, for whole matrices, random histories, sanity, Galaxy's importer and the site: make test-all"
 
