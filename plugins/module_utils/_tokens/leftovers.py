@@ -1,19 +1,14 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-r"""Recognize the objects that interrupted runs leave on a token, which are not usable keys and may be removed.
+"""Recognize the objects that interrupted runs leave on a token, which are not usable keys and may be removed.
 
 OpenSC destroys an object in two steps: first its file on the card, then its entry in the card's directory. A card that
 is pulled out in between keeps the entry. OpenSC never destroys such an entry, and reuses the file for the next new key.
 The entry then refers to that key, and destroying the entry would destroy the key. So an object with the label REMOVED
 is destroyed only after it has been shown to refer to its own key (``token_key_match.require_safe_to_destroy``).
 
-If the entry is a certificate, hsm_certificate may fail with GeneralError. To repair the card, get the entry's path and
-ID from ``pkcs15-tool --list-certificates``, create an empty file at that path, and delete the entry. This example uses
-the path 3f0050154301 and the PIN 1234, padded with FF to eight bytes::
-
-    printf '%s\n' 'cd 5015' 'verify CHV1 31:32:33:34:FF:FF:FF:FF' 'create 4301 10' >fix && opensc-explorer fix
-    pkcs15-init --delete-objects cert --id ID --auth-id 01
+If the entry is a certificate, hsm_certificate may fail with GeneralError. docs/reference/tokens.md has the repair.
 """
 
 from __future__ import annotations

@@ -8,7 +8,8 @@ Read: the host describes its keys, and the vault returns its records of those th
 successor is activated only if its archive is confirmed. Write: the host switches the keys; then one event records that,
 and the vault notes the new location of each archived key. The next run writes an event that a killed run has omitted.
 
-With ``state: announced``, the services use the new keys, so the old signing keys are destroyed.
+With ``state: announced``, the services use the new keys, so the old signing keys are destroyed. A CA's stays
+unless it is banned.
 
 A key on a token that another host uses is neither replaced nor destroyed (token_removal.py), unless that host
 takes part in the switch (switch_guard.py).
