@@ -386,6 +386,9 @@ def _read_rotate(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[_O
             problem = _describe_unrotated(row, outcome)
             if problem:
                 yield _Outcome(row, problem, True, outcome.get("error"))
+    for key, action in result.get("recorded", {}).items():
+        text = "archived again" if action == "archived" else "added to the signing register"
+        yield _Outcome(rows.get(key, {"key": key}), text)
 
 
 def _describe_unrotated(row: Mapping[str, Any], outcome: Mapping[str, Any]) -> str | None:

@@ -174,6 +174,11 @@ not_notified:
   returned: if there is any
   type: dict
   version_added: 1.2.0
+recorded:
+  description: By key reference, V(archived) or V(registered) for each existing key that a restored vault lacked.
+  returned: if there is any
+  type: dict
+  version_added: 1.3.0
 removed:
   description: The old keys that were removed at the end of their retention period or as stolen, or would be.
   returned: unless the host or the vault has failed

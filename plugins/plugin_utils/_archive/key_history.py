@@ -39,12 +39,14 @@ class KeyHistory:
         unknown: The IDs of the keys without a valid revision, whose owner is therefore unknown.
         owners: All key owners in the vault.
         other_owners: If the owner's name is an email address, the owners of further keys with a certificate for it.
+        other_key_ids: The IDs of those keys.
     """
 
     revisions: RevisionsByKey = field(repr=False)
     unknown: tuple[str, ...]
     owners: frozenset[str] = field(default=frozenset(), repr=False)
     other_owners: frozenset[str] = frozenset()
+    other_key_ids: tuple[str, ...] = ()
 
     def select_by_address(self, key_owner: str, address: str) -> KeyHistory:
         """Return the history of those keys that have a certificate for an email address.
@@ -63,7 +65,7 @@ class KeyHistory:
             remedy = offer("look the address up with the playbook status", "correct")
             nearest = suggest(address, addresses)
             raise ObjectNotFound(f"email: no key of {key_owner!r} has a certificate for {address!r}{nearest}; {remedy}")
-        return replace(self, revisions=selected, other_owners=frozenset())
+        return replace(self, revisions=selected, other_owners=frozenset(), other_key_ids=())
 
     def explain_other_owners(self, key_owner: str) -> str:
         """Say how to request the keys that are certified for the owner's address, but archived for other owners."""
@@ -73,6 +75,15 @@ class KeyHistory:
         return (
             f"Keys with a certificate for {key_owner!r} are archived for {listed}. {remedy} "
             "(in recover_data, the owner is keyops_data_owner)"
+        )
+
+    def explain_selection_by_id(self, address: str) -> str:
+        """Return the error message for an address that is not an owner, in a task that cannot select by address."""
+        owners = join_first([repr(name) for name in sorted(self.other_owners)], _MAX_NAMED_OWNERS)
+        remedy = offer("Select them by ID instead", "correct")
+        return (
+            f"key_owner: the vault has no key of this owner. Keys with a certificate for {address!r} are archived for "
+            f"{owners}. {remedy}, in the option keys or with -e keyops_decision_keys={','.join(self.other_key_ids)}"
         )
 
     def explain_unknown_owner(self, key_owner: str) -> str:
@@ -93,6 +104,7 @@ def read(vault: Vault, key_owner: str) -> KeyHistory:
     without_owner: list[str] = []
     all_owners: set[str] = set()
     other_owners: set[str] = set()
+    other_key_ids: list[str] = []
     listing = records.list_objects(vault)
     while key_ids := [key_id for key_id, _paths in islice(listing, _KEYS_PER_BATCH)]:
         for key_id, revisions in records.read_revisions(vault, key_ids).items():
@@ -104,7 +116,10 @@ def read(vault: Vault, key_owner: str) -> KeyHistory:
                 without_owner.append(key_id)
             elif certificate_addresses.is_certified_for(records.list_valid(revisions), key_owner):
                 other_owners |= owners
-    return KeyHistory(own_revisions, tuple(without_owner), frozenset(all_owners), frozenset(other_owners))
+                other_key_ids.append(key_id)
+    return KeyHistory(
+        own_revisions, tuple(without_owner), frozenset(all_owners), frozenset(other_owners), tuple(other_key_ids)
+    )
 
 
 def read_selected_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: str | None) -> RevisionsByKey:
@@ -119,6 +134,8 @@ def read_selected_keys(vault: Vault, key_ids: Iterable[str] | None, key_owner: s
 
     if key_owner:
         history = read(vault, key_owner)
+        if not history.revisions and history.other_key_ids:
+            raise ObjectNotFound(history.explain_selection_by_id(key_owner))
         if not history.revisions:
             raise ObjectNotFound(history.explain_unknown_owner(key_owner))
         return history.revisions

@@ -19,7 +19,13 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyLost, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyLost,
+    OptionError,
+    StateError,
+    VaultForbidden,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
@@ -43,6 +49,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     records,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 FORBIDDEN_WARNING = (
@@ -252,9 +259,22 @@ def fail_if_any(
     archived = {key: key_id for key, key_id in lost.items() if key not in ca_keys}
     if archived:  # last, since it ends in a command
         messages.append(format_message(host.vault, host.name, host.inventory, archived))
-    error = KeyLost(" ".join(messages))
+    error = KeyLost(advise_merge(host.vault) + " ".join(messages))
     host.log.record_refusal(action, sorted(set(lost.values())), error)
     return replace(outcome, failure=Failure.of_error(error), lost_keys=lost)
+
+
+def advise_merge(vault: Vault | None) -> str:
+    """Return the text that precedes the report of a missing key during a known rollback, or else an empty string."""
+    if vault is None:
+        return ""
+    try:
+        rollback = known_heads.explain_rollback(vault)
+    except (StateError, OptionError):  # the status reports unusable evidence, which must not hide a lost key
+        return ""
+    if rollback is None:
+        return ""
+    return f"Merge first: the key may have been removed or its host retired since a backup, and {rollback}. "
 
 
 def _describe_lost_ca_key(key: str, key_id: str) -> str:

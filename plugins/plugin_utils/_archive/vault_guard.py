@@ -263,17 +263,24 @@ def _list_plausible_heads(heads: Sequence[tuple[object, str]]) -> list[Head]:
 def warn_of_lost_heads(vault: Vault, heads: Sequence[tuple[object, str]]) -> list[str]:
     """Return a warning if the vault's log lacks events that a host noted in its receipts when it archived keys.
 
+    An acceptance cannot name the heads of receipts, so it covers all up to the latest that it knew to be lost.
+
     Args:
         heads: The number and digest of each such event, as the host has reported them.
     """
     lost = event_log.find_missing_heads(vault, _list_plausible_heads(heads))
     if not lost:
         return []
+    accepted_number = acceptances.find_accepted_number(vault)
+    if lost[-1].number <= accepted_number and not known_heads.list_warnings(vault):
+        return []
+
+    exception = " This is expected if their loss is the one that was already accepted." if accepted_number else ""
     more = f" and {len(lost) - 1} more" if len(lost) > 1 else ""
     return [
         f"this host's receipts refer to events that are not in this vault's log (event {lost[0].number}{more}): the "
         "vault has lost or rewritten part of its log, or the keys were archived in a different vault. Check it with "
-        "lifecycle_log_info and against copies kept elsewhere."
+        f"lifecycle_log_info and against copies kept elsewhere.{exception}"
     ]
 
 

@@ -45,6 +45,17 @@ def find_unaccepted(vault: Vault, lost: Sequence[Head]) -> list[Head]:
     return [head for head in lost if not any(_covers(event, head) for event in events)]
 
 
+def find_accepted_number(vault: Vault) -> int:
+    """Return the highest event number that an acceptance has or names as lost, or 0. This reads the whole log."""
+    numbers = [0]
+    for event in _iterate_acceptances(vault):
+        numbers.append(event.number)
+        latest = _LOSS_PATTERN.match(event.detail)
+        if latest:
+            numbers.append(int(latest[1]))
+    return max(numbers)
+
+
 def _covers(acceptance: Event, head: Head) -> bool:
     """Return whether a lost head is from before an acceptance, and so does not reveal a later rollback."""
     if head.number <= acceptance.number:

@@ -107,6 +107,7 @@ class Progress:
         unrecorded: The due decryption keys that the vault did not know on this host when the run began.
         fresh_key_ids: The successors that this run has generated.
         removed: The old keys that this run has removed.
+        recorded: By key reference, whether this run has ``archived`` or ``registered`` a key that the vault lacked.
         retries: The groups of rejected keys that have yet to be tried apart from the others.
         errors: By subject, the problems that are no single key's.
         outdated: The keys whose services or copies were out of date when the run began, until the role is told.
@@ -128,6 +129,7 @@ class Progress:
     unrecorded: list[str] = field(default_factory=list)
     fresh_key_ids: list[str] = field(default_factory=list)
     removed: list[OldKeyRow] = field(default_factory=list)
+    recorded: dict[str, str] = field(default_factory=dict)
     retries: list[list[str]] = field(default_factory=list)
     retry_count: int = 0
     errors: dict[str, ErrorRow] = field(default_factory=dict)

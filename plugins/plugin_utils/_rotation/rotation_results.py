@@ -180,6 +180,8 @@ def build_result(state: RotationState) -> TaskResult:
     not_notified = {key: found.not_notified for key, found in progress.keys.items() if found.not_notified}
     if not_notified:
         result["not_notified"] = not_notified
+    if progress.recorded:
+        result["recorded"] = progress.recorded
     if progress.disks:
         result["disks"] = progress.disks
     if state.instructions:

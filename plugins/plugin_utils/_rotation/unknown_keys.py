@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import v
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import late_registration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
@@ -40,11 +40,16 @@ def record(state: RotationState) -> None:
     # A key that is renewed or replaced is archived by that step.
     receipted = [key for key in unknown if key.row["archived"] and key.plan.step is NextStep.NONE]
 
-    if signing and not host.check_mode:
+    if host.check_mode:
+        state.progress.recorded.update({key.key: "registered" for key in signing})
+    elif signing:
         _register(state, signing)
+        registered = signing_register.find_registered(host.vault, [str(key.row["key_id"]) for key in signing])
+        state.progress.recorded.update({key.key: "registered" for key in signing if key.row["key_id"] in registered})
     if receipted:
         items = state.items.list_archive_items({key.key: key.row["algorithm"] for key in receipted})
-        rotation_steps.archive(state, items, skips_refused=True)
+        rows = rotation_steps.archive(state, items, skips_refused=True)
+        state.progress.recorded.update({row["key"]: "archived" for row in rows if row["changed"]})
     if (signing or receipted) and not host.check_mode:
         locations = {str(key.row["key_id"]): key.key for key in (*signing, *receipted)}
         owner_notes.record(host.vault, host.name, locations, declared_owners.list_certified_owners(state.items.owned))

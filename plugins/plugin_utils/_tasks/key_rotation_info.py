@@ -148,7 +148,7 @@ def describe_lost(task: _Task, lost: dict[str, str]) -> str | None:
     """Return the message that names the lost keys and the command to recover them, or None if there is none."""
     if not lost:
         return None
-    return lost_keys.format_message(task.vault, task.host, task.inventory, lost)
+    return lost_keys.advise_merge(task.vault) + lost_keys.format_message(task.vault, task.host, task.inventory, lost)
 
 
 def read_criteria(task: _Task) -> Criteria:

@@ -40,6 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks, undeclared_disks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
@@ -290,7 +291,7 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         if location_notes.normalize(key) in lost_files:
             state.warnings += state.planned[key].warnings
             progress.fail(key, KeyLost(progress.lost))
-    _warn_of_new_keys(state)
+    _report_missing_keys(state)
 
     if task.policy is None:
         return
@@ -314,13 +315,22 @@ def _list_unrecorded(planned: Iterable[PlannedKey], expected: Mapping[str, str])
     return unrecorded
 
 
-def _warn_of_new_keys(state: RotationState) -> None:
-    """Warn of the missing keys that are neither lost nor delivered, and have left no other files."""
-    for key in state.list_open(state.planned):
-        planned = state.planned[key]
-        if planned.plan.state == "missing" and not (planned.plan.problem or planned.inspected.is_delivered):
+def _report_missing_keys(state: RotationState) -> None:
+    """Report the missing keys that are neither lost nor delivered. Only warn of those that have left no other files."""
+    planned = [state.planned[key] for key in state.list_open(state.planned)]
+    missing = [key for key in planned if key.row["key_id"] is None and not key.inspected.is_delivered]
+    if not missing:
+        return
+
+    advice = lost_keys.advise_merge(state.host.vault)
+    for key in missing:
+        problem = key.plan.problem
+        if problem and advice:  # otherwise, accepting the plan reports it
+            state.warnings += key.warnings
+            state.progress.fail(key.key, type(problem)(f"{advice}{problem}"))
+        elif key.plan.state == "missing" and not problem:
             state.warnings.append(
-                f"{state.host.name}: {key} does not exist yet. Generate it with the playbook provision"
+                f"{state.host.name}: {advice}{key.key} does not exist yet. Generate it with the playbook provision"
             )
 
 

@@ -131,3 +131,40 @@ def test_an_ordinary_run_writes_again_what_the_host_can_prove(jobs, playbook, si
     assert read_contents()[:2] == before[:2]
     jobs.succeed("rotate")
     assert read_contents() == before
+
+
+def test_missing_keys_are_reported_with_a_known_rollback(jobs):
+    host = jobs.world.add_host("www", "old-files")
+    jobs.succeed("provision")
+    for item in jobs.world.build_site().hosts[host.name]["keyops_keys"]:
+        os.remove(item["key"])
+    expected = {"keyops_expected_heads": [jobs.lose_events(1)]}
+
+    outcome = jobs.play("rotate", **expected)
+    assert outcome.message.count("Merge first") == 2
+    assert "A key is lost" in outcome.message and "is missing, but" in outcome.message
+    assert "Merge first" in jobs.play("provision", **expected).message
+
+    jobs.succeed("merge", keyops_accept_rollback="disk failure", **expected)
+    message = jobs.play("rotate", **expected).message
+    assert "A key is lost" in message and "Merge first" not in message
+
+
+@pytest.mark.parametrize("knows_lost_head", [True, False])
+def test_a_rotation_names_what_it_records_after_an_accepted_rollback(jobs, knows_lost_head):
+    jobs.world.add_host("smtp")
+    jobs.succeed("provision")
+    jobs.back_up()
+    jobs.world.add_host("www", "old-files")
+    jobs.succeed("provision")
+    with jobs.open_vault() as vault:
+        head = event_log.append(vault, action="audit", outcome="success", actor="test", host="localhost")
+    jobs.restore()
+    heads = [{"number": head.number, "digest": head.digest}] if knows_lost_head else []
+    jobs.succeed("merge", keyops_accept_rollback="disk failure", keyops_expected_heads=heads)
+
+    outcome = jobs.succeed("rotate")
+    assert 'www.key": "registered"' in outcome.output and 'old-files.key": "archived"' in outcome.output
+    assert ("lost or rewritten" in outcome.screen) is not knows_lost_head
+    assert ("already accepted" in outcome.screen) is not knows_lost_head
+    assert '"recorded"' not in jobs.succeed("rotate").output

@@ -160,3 +160,11 @@ def test_a_new_certificate_in_the_record_does_not_count_as_archiving(earlier_cha
         "diff": [{"before_header": "/a (archive)", "before": before} for before in changes],
     }
     assert run_summary(["h"], {"h": {"__keyops_provisioned": provisioned}}, ["provision"]) == [f"h /a: {text}"]
+
+
+def test_keys_that_a_rotation_has_recorded_again_are_named() -> None:
+    recorded = {"/a": "archived", "/b": "registered"}
+    rows = [{"key": key, "key_id": "id", "state": "current"} for key in recorded]
+    rotation = {"removed": [], "results": rows, "outcomes": {}, "recorded": recorded}
+    lines = run_summary(["h"], {"h": {"keyops_rotation": rotation}}, ["rotate"])
+    assert lines == ["h /a id: archived again", "h /b id: added to the signing register"]

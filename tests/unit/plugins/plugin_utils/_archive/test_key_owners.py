@@ -92,6 +92,16 @@ def test_a_request_for_an_address_points_to_the_stations_keys(scene, station):
     assert remedy in " ".join(result["warnings"])
 
 
+def test_the_remedy_of_a_hold_for_an_address_selects_only_its_keys(scene, station):
+    key_ids = {add_key(scene, station, name, ALICE) for name in ("old", "new")}
+    add_key(scene, station, "bob", BOB)
+    with pytest.raises(ObjectNotFound) as raised:
+        station.run("key_hold", key_owner=ALICE, reason="lawsuit")
+    listed = str(raised.value).partition("keyops_decision_keys=")[2]
+    result = station.run("key_hold", keys=listed, reason="lawsuit")
+    assert {row["key_id"] for row in result["results"]} == key_ids
+
+
 @pytest.mark.parametrize(
     ("default", "declared", "archived_for", "expected"),
     [
