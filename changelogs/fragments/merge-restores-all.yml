@@ -14,3 +14,6 @@ bugfixes:
   - >-
     merge playbook, vault_merge - ``accept_rollback`` no longer vouches for a copy if the controller has followed the vault's log and knows of no
     rollback. A variable that was left set made the bans of a rehearsal permanent.
+  - >-
+    merge playbook, vault_merge - a copy that is vouched for is no longer refused because it has statements of a successor who never became an
+    agent. They are named in a warning, and are not merged.

@@ -121,7 +121,8 @@ not_restored:
     reason:
       description: >-
         V(untrusted), V(rejected), V(collision), V(diverged), V(destroyed), V(revived), V(signing_key), V(deposit),
-        V(superseded), V(repeat), V(local) or V(unknown). The guide to restoring a backup explains them.
+        V(superseded), V(repeat), V(local), V(unknown_signer) or V(unknown). The guide to restoring a backup
+        explains them.
       type: str
       returned: success
     paths:

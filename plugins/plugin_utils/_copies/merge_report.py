@@ -28,6 +28,7 @@ _MAX_NAMED = 5
 _EXPLANATIONS = {
     Reason.UNTRUSTED: "the copy is not trusted",
     Reason.REJECTED: "verification failed",
+    Reason.UNKNOWN_SIGNER: "no record or recovery group has the signer",
     Reason.COLLISION: "the vault has another revision with the same number",
     Reason.DIVERGED: "the vault lacks the revisions",
     Reason.DESTROYED: "destroyed or retired by a decision",
@@ -96,6 +97,13 @@ def _warn_of_statements(plan: Plan) -> Iterator[str]:
     if unsigned := _select(plan, Reason.REJECTED, carried.AGENTS_PREFIXES):
         text = f"{len(unsigned)} statements were not merged, such as {unsigned[0]}: no known agent has signed them"
         yield f"{text}. A successor must be listed in recovery_groups"
+    if unverified := plan.list_omitted(Reason.UNKNOWN_SIGNER):
+        yield (
+            f"{len(unverified)} statement(s) were not merged, such as {unverified[0]}: no record or recovery group has "
+            "the signer. Those of an abandoned change of agents are not needed. If the change is still pending, add "
+            "the successor to keyops_recovery_groups and repeat this command; if there was none, find out who wrote "
+            "them"
+        )
     if diverged := plan.list_omitted(Reason.DIVERGED):
         remedy = offer("Run the playbook agents to repeat the change", "run", playbook="agents")
         yield (

@@ -16,6 +16,7 @@ class Reason(Enum):
 
     UNTRUSTED = "untrusted"
     REJECTED = "rejected"
+    UNKNOWN_SIGNER = "unknown_signer"
     COLLISION = "collision"
     DIVERGED = "diverged"
     DESTROYED = "destroyed"

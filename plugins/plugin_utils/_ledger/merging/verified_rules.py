@@ -5,6 +5,8 @@
 """The merge rules that need no trust in the copy.
 
 - A statement is merged if the agent whom its path names has signed it. Readers verify its content, as always.
+- An unknown agent's statement is never merged. In a trusted copy it is no evidence of forgery, because no record names
+  a successor who was replaced before the change of agents was complete.
 - Placing a hold needs no approval, so all holds are merged.
 - A release or a mark of destruction is merged with its decision, and takes effect only if decisions.py counts a quorum
   for that. Nothing is destroyed here.
@@ -22,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryError,
     SignatureInvalid,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     decisions,
@@ -54,6 +56,8 @@ def merge_statements(both: Comparison, kind: Kind, differing: Sequence[str]) -> 
             yield Omission([path], Reason.DESTROYED)
         elif canonical.hash_bytes(content) in digests:
             continue  # the vault has it under another number
+        elif both.is_trusted and not certificates and _read_payload_type(content):
+            yield Omission([path], Reason.UNKNOWN_SIGNER)
         elif not _is_signed(content, certificates):
             yield Omission([path], Reason.REJECTED)
         elif path in both.diverged:
@@ -62,11 +66,20 @@ def merge_statements(both: Comparison, kind: Kind, differing: Sequence[str]) -> 
             yield Restoration([path], partial(thinned_series.add, both.vault, series, content))
 
 
+def _read_payload_type(envelope: bytes) -> str | None:
+    """Return the payload type of a DSSE envelope, or None if the envelope is malformed."""
+    try:
+        payload_type: str = canonical.loads(envelope).get("payloadType", "")
+        dsse.read_unverified_payload(envelope, payload_type)
+    except (FormatError, AttributeError):
+        return None
+    return payload_type
+
+
 def _is_signed(envelope: bytes, certificates: Iterable[bytes]) -> bool:
     """Return whether a DSSE envelope verifies with one of these certificates."""
-    try:
-        payload_type = canonical.loads(envelope).get("payloadType", "")
-    except (FormatError, AttributeError):
+    payload_type = _read_payload_type(envelope)
+    if payload_type is None:
         return False
     for certificate in certificates:
         try:

@@ -115,6 +115,38 @@ def test_archives_and_a_handover_are_restored_as_they_were(site):
     assert not site.merge()["changed"]
 
 
+def test_statements_of_an_abandoned_successor_are_named_and_the_rest_is_restored(site, people):
+    people["anna"].hand_over(site.path, people["dora"])
+    people["dora"].take_over(site.path, people["anna"])
+    site.company.archive("second")
+    site.roll_back()
+    (takeover,) = site.run(copy=str(site.newer))["rejected"]
+
+    merged = site.merge()
+    assert list_named(merged) == {("takeover", "unknown_signer")} and takeover in merged["warnings"][0]
+    assert merged["left"] == [] and site.read_staleness() is None
+    assert read_objects(site.newer).keys() - read_objects(site.path).keys() == {takeover}
+
+    site.company.replace("office", "anna", "dora")
+    assert site.merge(recovery_groups=site.company.groups())["restored"] == [{"kind": "takeover", "count": 1}]
+
+
+def test_a_statement_that_is_forged_for_a_known_agent_ends_the_trust_in_the_copy(site, people):
+    people["anna"].hand_over(site.path, people["dora"])
+    people["dora"].take_over(site.path, people["anna"])
+    site.company.archive("second")
+    with site.open() as vault:
+        (signed_by_dora,) = vault.read(vault.list("approvals/takeover/")).values()
+        known_agent = next(records.list_agents(records.iterate_all_valid(vault)))
+        forged = paths.takeover(FIRST, known_agent.agent_id, 1)
+        vault.create({forged: signed_by_dora})
+    site.roll_back()
+
+    merged = site.merge()
+    assert forged in merged["rejected"] and ("record", "untrusted") in list_named(merged)
+    assert forged not in read_objects(site.path) and site.read_staleness()
+
+
 @pytest.mark.parametrize("is_trusted", [True, False])
 def test_even_a_damaged_object_of_any_kind_is_restored_or_named(vaults, is_trusted):
     copy, vault = vaults
