@@ -92,7 +92,7 @@ def archive_again(simulation: Simulation, remedy: dict, failed: Run) -> None:
                 "keyops_host": host.name,
                 "keyops_key_owner": simulation.state.vault.records[key.key_id][-1]["key_owner"],
                 "keyops_reason": f"a lost quorum at {simulation.world.clock.now()}",
-                "keyops_request_keys": [{"key_id": key.key_id, "key": str(host.keys_dir / f"{key.name}.recovered")}],
+                "keyops_request_keys": [{"key_id": key.key_id, "key": _choose_recovery_path(host, key.name)}],
             }
             _request_and_recover(simulation, variables)
         people.declare_copy(simulation, key)
@@ -116,6 +116,14 @@ def recover_extractable(simulation: Simulation, remedy: dict, _failed: Run) -> N
         sharer.items.get(name, {}).pop("state", None)
     if not host.has_key(remedy["key"]):
         keys.recover_into_token(simulation, host, simulation.ledger.keys[remedy["key_id"]])
+
+
+def _choose_recovery_path(host: Host, name: str) -> str:
+    """Return a path without a file. The item of an earlier recovery may have a new key by now."""
+    path = host.keys_dir / f"{name}.recovered"
+    while path.exists():
+        path = path.with_name(f"{path.name}-again")
+    return str(path)
 
 
 def _list_keys(host: Host) -> list[TokenObject]:
