@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handove
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted, would_reach_quorum
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
@@ -586,7 +586,7 @@ class _AgendaBuilder:
         """Note whether the recovery agents have voted to destroy old secret shares; add task letters for missing votes.
 
         Every agent who holds a replacement share is asked. The other members of these agents' recovery groups are
-        asked only until the vote has a quorum.
+        asked only until the vote has a quorum. If they are too few for a key, its other groups are asked too.
         """
         key_ids = [target.key_id for target in old_shares.targets]
         in_use = {key_id: self._in_use[key_id] for key_id in key_ids}
@@ -594,14 +594,10 @@ class _AgendaBuilder:
         poll = decisions.read_poll(self._vault, decision_id, decision, in_use)
         self.agenda.is_approved = all(decisions.is_decided(poll, revisions) for revisions in in_use.values())
 
-        successor_groups: set[str] = set()
-        for agent in self._survey.roster.agents:
-            if agent.agent_id in old_shares.successor_ids:
-                successor_groups.update(agent.groups)
-
+        voting_groups = self._choose_voting_groups(old_shares)
         for recorded, current in self._list_voters(key_ids):
             is_successor = recorded.agent_id in old_shares.successor_ids
-            is_needed_for_quorum = not self.agenda.is_approved and not successor_groups.isdisjoint(current.groups)
+            is_needed_for_quorum = not self.agenda.is_approved and not voting_groups.isdisjoint(current.groups)
             if (is_successor or is_needed_for_quorum) and not has_voted(recorded, poll):
                 add_due_letter(
                     self.agenda.due_letters,
@@ -610,6 +606,26 @@ class _AgendaBuilder:
                     self._read_target_key_ids(decision_id),
                 )
                 self.agenda.codes[decision_id] = "destroying old shares"
+
+    def _choose_voting_groups(self, old_shares: ShareRetirement) -> set[str]:
+        """Return the names of the successors' groups, and of all groups of a revision for which those lack a quorum."""
+        roster = self._survey.roster
+        successor_groups: set[str] = set()
+        for agent in roster.agents:
+            if agent.agent_id in old_shares.successor_ids:
+                successor_groups.update(agent.groups)
+
+        voting_groups = set(successor_groups)
+        for target in old_shares.targets:
+            for revision in self._in_use[target.key_id]:
+                voters = []
+                for recorded in records.list_agents([revision]):
+                    current = roster.find(recorded)
+                    if current and current.can_approve and not successor_groups.isdisjoint(current.groups):
+                        voters.append(recorded)
+                if not any(would_reach_quorum(group, voters) for group in revision.groups):
+                    voting_groups.update(group.name for group in revision.groups)
+        return voting_groups
 
     def _read_target_key_ids(self, decision_id: str) -> list[str]:
         """Return the IDs of the archived keys affected by a decision on which the recovery agents vote."""
