@@ -407,8 +407,8 @@ def _record_use(copy: Copy) -> None:
     for item in copy.host.items.values():
         if locations.belongs_to(copy.path, item):
             key.was_in_use |= name == locations.get_name(item["key"]) or name.endswith(key.key_id[:16])
-            key.signs |= not is_for_decryption(item)
-            key.is_ca |= item["usage"] == "certificate_signing"
+            key.signs |= "usage" in item and not is_for_decryption(item)
+            key.is_ca |= item.get("usage") == "certificate_signing"
 
 
 def _describe_token(host: Host, objects: list[TokenObject]) -> dict[str, bytes]:
