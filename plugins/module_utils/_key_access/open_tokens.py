@@ -25,7 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.leftover_notes import LeftoverNotes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, objects, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import capabilities, objects, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.capabilities import Capabilities
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
@@ -85,14 +86,19 @@ class OpenToken:
         return LeftoverNotes(self.state_dir, self.facts)
 
     @cached_property
+    def capabilities(self) -> Capabilities:
+        """What the token can do. Asking changes nothing on it."""
+        return capabilities.read(self.library, self.token)
+
+    @cached_property
     def can_copy_objects(self) -> bool:
         """Whether the token supports C_CopyObject. Smart cards do not, and they also store session objects for good."""
-        return calls.can_copy_objects(self.library)
+        return self.capabilities.can_copy
 
     @cached_property
     def has_fixed_labels(self) -> bool:
         """Whether keys cannot be relabelled, as the token can neither copy nor modify objects (e.g. AWS CloudHSM)."""
-        return not self.can_copy_objects and not calls.can_set_attributes(self.library)
+        return not self.can_copy_objects and self.capabilities.relabelling == "none"
 
     def read_objects(self, in_full: bool = False) -> None:
         """Read the token's objects in one pass; raise TokenError if the token fails.

@@ -6,7 +6,7 @@
 - ``C_InitToken``, which initializes a token.
 - ``C_CloseAllSessions``: python-pkcs11 leaves a session open when a login fails.
 - ``C_Initialize`` with arguments: NSS's softokn expects its parameters in a field that only its own structure has.
-- ``C_CopyObject`` and ``C_SetAttributeValue`` without an object, which shows whether the library implements them.
+- Functions without a session, which shows whether the library implements them (capabilities.py).
 """
 
 from __future__ import annotations
@@ -18,15 +18,17 @@ from typing import Any
 _INITIALIZE = 0
 _INIT_TOKEN = 9
 _CLOSE_ALL_SESSIONS = 14
+_CREATE_OBJECT = 20
 _COPY_OBJECT = 21
 _SET_ATTRIBUTE = 25
+_WRAP_KEY = 60
 
 _NOT_SUPPORTED = 0x54  # CKR_FUNCTION_NOT_SUPPORTED
 _OS_LOCKING = 2  # CKF_OS_LOCKING_OK
 
 
 class _FunctionList(ctypes.Structure):
-    _fields_ = (("version", ctypes.c_ubyte * 2), ("functions", ctypes.c_void_p * (_SET_ATTRIBUTE + 1)))
+    _fields_ = (("version", ctypes.c_ubyte * 2), ("functions", ctypes.c_void_p * (_WRAP_KEY + 1)))
 
 
 class _NssArguments(ctypes.Structure):
@@ -80,6 +82,22 @@ def can_set_attributes(path: str) -> bool:
     """
     zero = ctypes.c_ulong(0)
     return _call_library_function(path, _SET_ATTRIBUTE, zero, zero, None, zero) != _NOT_SUPPORTED
+
+
+def can_create_objects(path: str) -> bool:
+    """Return whether the initialized library implements C_CreateObject. Without a session, nothing is created."""
+    zero = ctypes.c_ulong(0)
+    new_handle = ctypes.c_ulong()
+    return _call_library_function(path, _CREATE_OBJECT, zero, None, zero, ctypes.byref(new_handle)) != _NOT_SUPPORTED
+
+
+def can_wrap_keys(path: str) -> bool:
+    """Return whether the initialized library implements C_WrapKey. Without a session, nothing is wrapped."""
+    zero = ctypes.c_ulong(0)
+    mechanism = (ctypes.c_ulong * 3)()  # an empty CK_MECHANISM
+    size = ctypes.c_ulong()
+    return_value = _call_library_function(path, _WRAP_KEY, zero, mechanism, zero, zero, None, ctypes.byref(size))
+    return return_value != _NOT_SUPPORTED
 
 
 def _call_library_function(path: str, index: int, *arguments: Any) -> int:

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenMissing,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, deviations
 
 # Most hosts have no tokens, so python-pkcs11 is required only when a token is used.
 try:
@@ -239,6 +239,7 @@ def list_tokens(library: Any) -> list[tuple[TokenFacts, Any]]:
                 token = slot.get_token()
             except (pkcs11.TokenNotPresent, pkcs11.TokenNotRecognised):
                 continue  # The token was pulled out meanwhile.
+            deviations.register_slot(slot, library)
             tokens.append((get_token_facts(token), token))
     return tokens
 

@@ -1,0 +1,83 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""List what PKCS#11 libraries do differently from the standard, and cannot be asked without changing the device.
+
+This is the only place that recognizes a product. Each entry names its source. A library without an entry gets the
+defaults: the standard's behaviour, which is checked on each new key (templates.py, probe.py).
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any, Literal
+
+#: How an object's label is changed:
+#:
+#: - ``in_place``: by setting CKA_LABEL, if the object is modifiable.
+#: - ``by_id``: by setting CKA_ID. Label and ID are one unique name, which a key pair shares with its certificate.
+#: - ``apparent``: by setting CKA_LABEL, but the first label returns if the library loses a separate object.
+#: - ``none``: not at all.
+Relabelling = Literal["in_place", "by_id", "apparent", "none"]
+
+
+@dataclass(frozen=True)
+class Deviations:
+    """The known deviations of one library.
+
+    Attributes:
+        refuses_copies: C_CopyObject exists, but always fails.
+        refuses_import: C_CreateObject exists, but takes no private key.
+        refuses_private_data: C_CreateObject exists, but takes no private data object.
+        relabelling: What C_SetAttributeValue does for a label, if that function exists.
+        backs_up_only_extractable_keys: The vendor's backup omits keys that were created as unextractable.
+        omitted_attributes: The attributes that a key's template must not mention, whatever their value.
+    """
+
+    refuses_copies: bool = False
+    refuses_import: bool = False
+    refuses_private_data: bool = False
+    relabelling: Relabelling = "in_place"
+    backs_up_only_extractable_keys: bool = False
+    omitted_attributes: tuple[str, ...] = ()
+
+
+#: By the token's model or manufacturer, or else by the library's manufacturer.
+_KNOWN = {
+    # github.com/Yubico/yubihsm-shell 2.6.0, pkcs11/
+    "YubiHSM": Deviations(
+        refuses_private_data=True,  # yubihsm_pkcs11.c, C_CreateObject
+        relabelling="apparent",  # yubihsm_pkcs11.c, C_SetAttributeValue
+        backs_up_only_extractable_keys=True,  # yubihsm_pkcs11.c: the capability exportable-under-wrap
+        omitted_attributes=("UNWRAP",),  # yubihsm_pkcs11.c: before 2.7.2, even false asks for a wrap key
+    ),
+    # github.com/Nitrokey/nethsm-pkcs11 2.0.0, pkcs11/src/
+    "NetHSM": Deviations(
+        refuses_copies=True,  # api/object.rs
+        refuses_private_data=True,  # backend/key.rs
+        relabelling="by_id",  # api/object.rs
+    ),
+    # github.com/tpm2-software/tpm2-pkcs11 1.9.0, src/lib/
+    "tpm2-software.github.io": Deviations(
+        refuses_import=True,  # object.c
+        omitted_attributes=("VERIFY", "ENCRYPT"),  # tpm.c ties the first to decrypting, and the second to signing
+    ),
+}
+
+#: Each listed slot with its library's manufacturer, by ``id``. A python-pkcs11 slot does not refer to its library, and
+#: slots of different libraries compare as equal. Holding the slot keeps its ``id`` unique.
+_slots: dict[int, tuple[Any, str]] = {}
+
+
+def register_slot(slot: Any, library: Any) -> None:
+    """Remember the library of a python-pkcs11 slot. A TPM's token names only the maker of the chip."""
+    _slots[id(slot)] = (slot, library.manufacturer_id or "")
+
+
+def find(token: Any) -> Deviations:
+    """Return the deviations of a python-pkcs11 token, such as ``session.token``. The device is not accessed."""
+    _slot, library_manufacturer = _slots.get(id(token.slot), (None, ""))
+    for name in (token.model, token.manufacturer_id, library_manufacturer):
+        if name in _KNOWN:
+            return _KNOWN[name]
+    return Deviations()
