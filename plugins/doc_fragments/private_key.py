@@ -133,6 +133,14 @@ options:
           - An archived key that lacks it, as after a recovery without this option, is kept with a warning.
         type: bool
         default: false
+      through_memory:
+        description:
+          - If the token cannot wrap keys, generate this decryption key in the module's memory, seal it to the recovery
+            groups, and import it as unextractable. This is weaker than a key that is generated in the token.
+          - It implies O(keys[].archive=required), and is refused for signing keys.
+        type: bool
+        default: false
+        version_added: 1.3.0
       certificate_on_token:
         description:
           - Store O(keys[].certificate) on the key's token, once that file has a certificate of the key.

@@ -254,6 +254,7 @@ KEY_ON_TOKEN = {
     "pin": {"type": "str", "no_log": True},
     "archive": {"type": "str", "choices": ["required", "possible", "never"], "default": "possible"},
     "unwrap": {"type": "bool", "default": False},
+    "through_memory": {"type": "bool", "default": False},
     **_CERTIFICATE_ON_TOKEN,
     "request": {"type": "dict", "options": CSR_CONTENT},
     "accept_findings": {"type": "list", "elements": "str", "default": []},
@@ -441,6 +442,7 @@ RECOVERY_REQUEST_KEYS: ArgumentSpec = {
             "key": {"type": "str", "no_log": False},
             "pin": {"type": "str", "no_log": True},
             "extractable": {"type": "bool", "default": False},
+            "through_memory": {"type": "bool", "default": False},
         },
     },
 }

@@ -50,6 +50,13 @@ options:
         type: bool
         default: false
         version_added: 1.2.0
+      through_memory:
+        description:
+          - If the token cannot unwrap keys, decrypt the key in the host's memory, and import it as unextractable.
+          - For a key that a token has wrapped, every approving agent must then set C(allow_file).
+        type: bool
+        default: false
+        version_added: 1.3.0
   pins_from:
     description: >-
       Items with the PINs for those of O(keys) that have none. A PIN applies to its own location, and to that key's

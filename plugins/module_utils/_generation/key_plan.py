@@ -44,6 +44,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 _KEY_ATTRIBUTE_OPTIONS: dict[str, list[object]] = {
     "archive": ["possible"],
     "unwrap": [False],
+    "through_memory": [False],
     "request": [None],
     "accept_findings": [[]],
     "sealed": [True],

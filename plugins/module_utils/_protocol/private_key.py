@@ -38,6 +38,7 @@ class KeyItem(ExistingKeyItem):
     pin: str | None
     archive: str
     unwrap: bool
+    through_memory: bool
     certificate_on_token: bool
     request: RequestOptions | None
     accept_findings: list[str]

@@ -18,6 +18,7 @@ class KeyItem(TypedDict):
     key: str | None
     pin: str | None
     extractable: bool
+    through_memory: bool
 
 
 class PinItem(TypedDict):

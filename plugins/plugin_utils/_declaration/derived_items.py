@@ -29,7 +29,17 @@ _NOT_INHERITED = ("regenerate", "certificate", "certificates", "certificate_on_t
 #: The options of a key that also apply to its old keys.
 _INHERITED = ("passphrase", "pin", "usage", "destroy_unarchived")
 #: The options that say how a key is stored, and therefore its recovered successor and predecessors too.
-_PROTECTING = ("passphrase", "pin", "mode", "owner", "group", "extractable", "unwrap", "certificate_on_token")
+_PROTECTING = (
+    "passphrase",
+    "pin",
+    "mode",
+    "owner",
+    "group",
+    "extractable",
+    "through_memory",
+    "unwrap",
+    "certificate_on_token",
+)
 
 
 def build_successor_item(declared: Declaration, row: Mapping[str, Any], certificate: str | None) -> dict[str, Any]:

@@ -337,6 +337,14 @@ class DeclaredKey(TypedDict, total=False):
         bool,
         Option("Allow a `key_transport` key to unwrap keys into its token.", ["private_key", "key_recovery"], "tokens"),
     ]
+    through_memory: Annotated[
+        bool,
+        Option(
+            "Generate and recover a decryption key in the host's memory if its token cannot wrap keys.",
+            ["private_key", "recovery_request"],
+            "tokens",
+        ),
+    ]
     certificate_on_token: Annotated[
         bool,
         Option(

@@ -32,6 +32,7 @@ class TokenSpec:
         sealed: The key's attributes cannot be modified. A successor that signs is sealed only when it is activated.
         is_shared: Other hosts use the same token, and need the key's CSR too.
         certificate_on_token: The key's certificate must be on the token.
+        through_memory: If the token cannot wrap keys, the key is generated in memory and imported (memory_keys.py).
     """
 
     uri: TokenUri
@@ -43,6 +44,7 @@ class TokenSpec:
     sealed: bool = True
     is_shared: bool = False
     certificate_on_token: bool = False
+    through_memory: bool = False
 
 
 def get_options(spec: KeySpec) -> TokenSpec:
@@ -71,6 +73,11 @@ def read(item: KeyItem, uri: TokenUri) -> TokenSpec:
             f"archive: a key of the usage {usage} is a signing key, which is never archived; leave it out"
         )
 
+    through_memory = bool(item.get("through_memory")) and item["state"] == "present"
+    if through_memory:
+        _check_through_memory(usage, archive)
+        archive = "required"
+
     unwrap = bool(item.get("unwrap"))
     if unwrap and usage not in (None, "key_transport"):
         raise OptionError(f"unwrap: a key of the usage {usage} cannot unwrap keys; only key_transport can")
@@ -98,4 +105,17 @@ def read(item: KeyItem, uri: TokenUri) -> TokenSpec:
 
     pin = session.choose_pin(item.get("pin"), uri)
     is_shared = bool(item.get("shared_hsm"))
-    return TokenSpec(uri, pin, archive, unwrap, csr_options, accepted, sealed, is_shared, certificate_on_token)
+    return TokenSpec(
+        uri, pin, archive, unwrap, csr_options, accepted, sealed, is_shared, certificate_on_token, through_memory
+    )
+
+
+def _check_through_memory(usage: str | None, archive: str) -> None:
+    """Raise OptionError unless the key is one to archive, which is the only reason to generate it outside its token."""
+    if usage not in NONSIGNING:
+        raise OptionError(
+            f"through_memory: a key of the usage {usage} is a signing key, which is generated only in its token; "
+            "leave it out"
+        )
+    if archive == "never":
+        raise OptionError("through_memory: a key that is not archived is generated in its token; leave it out")
