@@ -64,6 +64,7 @@ PACKAGES = {
     "opensc": ("pkcs11-tool", "pkcs15-init"),
     "opensc-pkcs11": (f"{_LIBRARIES}/opensc-pkcs11.so",),
     "openssh-client": ("ssh", "ssh-keygen"),
+    "patchelf": ("patchelf",),
     "pcscd": ("pcscd",),
     "pebble": ("pebble", "pebble-challtestsrv"),
     "procps": ("pgrep", "pkill"),
@@ -168,6 +169,11 @@ _OTHER_PREREQUISITES = {
     "root": Prerequisite("root", "run the tests as root", _is_root),
     "namespaces": Prerequisite(
         "user namespaces", "allow unprivileged user namespaces, or run the tests as root", _can_create_namespaces
+    ),
+    "debian-mirror": Prerequisite(
+        "a Debian mirror",
+        "use Debian, and run `apt-get update`",
+        partial(_tool_reports_available, "vendor-library", "--available"),
     ),
     "actionlint": Prerequisite("actionlint", f"put it on the PATH, or {_FROM_CONDA_FORGE}", _has_actionlint),
     "hashicorp-vault": Prerequisite(

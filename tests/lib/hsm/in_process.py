@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import mmap
 import os
 from collections.abc import Callable, Iterator, Mapping
 from unittest import mock
@@ -55,9 +56,7 @@ def watch_durable_steps(path: str, on_step: Callable[[], None]) -> None:
     Logins and session objects do not count. The library's own table of functions is changed, so it does not matter who
     calls them. That lasts until the process exits: use it in a forked one. ``on_step`` cannot raise an exception.
     """
-    table = ctypes.POINTER(_FunctionList)()
-    assert ctypes.CDLL(path).C_GetFunctionList(ctypes.byref(table)) == 0
-    functions = table.contents.functions
+    functions = _open_function_table(path)
     get_attribute_value = _load_function(functions, *_GET_ATTRIBUTE_VALUE)
 
     def is_token_object(session: int, handle: int) -> bool:
@@ -99,9 +98,7 @@ def count_rejected_pins(path: str) -> Iterator[list[int]]:
 @contextlib.contextmanager
 def watch_rejected_pins(path: str, on_failure: Callable[[int], None]) -> Iterator[None]:
     """Call ``on_failure`` with the return value of each C_Login that a library fails during the block."""
-    table = ctypes.POINTER(_FunctionList)()
-    assert ctypes.CDLL(path).C_GetFunctionList(ctypes.byref(table)) == 0
-    functions = table.contents.functions
+    functions = _open_function_table(path)
     index = _LOGIN[0]
     address = functions[index]
     original = _load_function(functions, *_LOGIN)
@@ -118,6 +115,18 @@ def watch_rejected_pins(path: str, on_failure: Callable[[int], None]) -> Iterato
         yield
     finally:
         functions[index] = address
+
+
+def _open_function_table(path: str) -> ctypes.Array:
+    """Return a library's table of functions, made writable: some libraries declare it as a constant."""
+    table = ctypes.POINTER(_FunctionList)()
+    assert ctypes.CDLL(path).C_GetFunctionList(ctypes.byref(table)) == 0
+    address = ctypes.addressof(table.contents)
+    offset = address % mmap.PAGESIZE
+    size = offset + ctypes.sizeof(_FunctionList)
+    assert ctypes.CDLL(None).mprotect(_WORD(address - offset), _WORD(size), mmap.PROT_READ | mmap.PROT_WRITE) == 0
+    functions: ctypes.Array = table.contents.functions
+    return functions
 
 
 def _load_function(functions: ctypes.Array, index: int, argument_count: int) -> Callable[..., int]:
