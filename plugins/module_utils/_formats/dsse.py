@@ -5,7 +5,7 @@
 
 The key determines the signature algorithm:
 
-- RSA: RSASSA-PSS with SHA-256 and a 32-byte salt.
+- RSA: RSASSA-PSS with SHA-256 and a 32-byte salt. Only signing_proof.py also uses PKCS#1 v1.5 (``pkcs1``).
 - P-256, P-384, P-521 and the brainpool curves: ECDSA (DER) with SHA-256, SHA-384 or SHA-512.
 - Ed25519 and Ed448: EdDSA.
 - ML-DSA: pure ML-DSA with an empty context.
@@ -34,14 +34,14 @@ except ImportError as error:
     record_missing_library(error)
 
 
-def sign(payload: bytes, payload_type: str, private_key: Any) -> bytes:
+def sign(payload: bytes, payload_type: str, private_key: Any, *, pkcs1: bool = False) -> bytes:
     """Sign a payload with a private key object of cryptography, and return the DSSE envelope as canonical JSON.
 
     Raises:
         OptionError: The key's type cannot sign.
     """
     message = _encode_for_signing(payload_type, payload)
-    signature = _sign(private_key, message)
+    signature = _sign(private_key, message, pkcs1)
     spki = private_key.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
@@ -63,7 +63,7 @@ def read_unverified_payload(envelope: bytes, payload_type: str) -> bytes:
     return payload
 
 
-def verify_with_key(envelope: bytes, payload_type: str, public_key: Any) -> bytes:
+def verify_with_key(envelope: bytes, payload_type: str, public_key: Any, *, pkcs1: bool = False) -> bytes:
     """Verify a DSSE envelope with a public key object of cryptography, and return its payload.
 
     Raises:
@@ -72,7 +72,7 @@ def verify_with_key(envelope: bytes, payload_type: str, public_key: Any) -> byte
     """
     payload, signature = _parse_envelope(envelope, payload_type)
     try:
-        _verify(public_key, signature, _encode_for_signing(payload_type, payload))
+        _verify(public_key, signature, _encode_for_signing(payload_type, payload), pkcs1)
     except (InvalidSignature, OptionError) as error:
         raise SignatureInvalid(f"the signature over the {payload_type} statement does not verify") from error
     return payload
@@ -98,7 +98,7 @@ def _encode_for_signing(payload_type: str, payload: bytes) -> bytes:
     return b"DSSEv1 %d %b %d %b" % (len(encoded_type), encoded_type, len(payload), payload)
 
 
-def _choose_signature_arguments(key: Any, visibility: str) -> tuple[object, ...] | None:
+def _choose_signature_arguments(key: Any, visibility: str, pkcs1: bool) -> tuple[object, ...] | None:
     """Return the padding and hash arguments of a key's ``sign`` and ``verify``, or None if its type cannot sign.
 
     ``visibility`` is ``Private`` for a private key and ``Public`` for a public key.
@@ -110,7 +110,8 @@ def _choose_signature_arguments(key: Any, visibility: str) -> tuple[object, ...]
     if algorithm is None:
         return None
     if algorithm.signature_scheme == _algorithms.RSA_SIGNATURE:
-        return padding.PSS(padding.MGF1(hashes.SHA256()), 32), hashes.SHA256()
+        scheme = padding.PKCS1v15() if pkcs1 else padding.PSS(padding.MGF1(hashes.SHA256()), 32)
+        return scheme, hashes.SHA256()
     if algorithm.signature_scheme == _algorithms.ECDSA:
         if not algorithm.hash:
             raise OptionError(f"keys on the curve {key.curve.name} cannot sign statements; use P-256, P-384 or P-521")
@@ -121,15 +122,15 @@ def _choose_signature_arguments(key: Any, visibility: str) -> tuple[object, ...]
     return None
 
 
-def _sign(key: Any, message: bytes) -> bytes:
-    arguments = _choose_signature_arguments(key, "Private")
+def _sign(key: Any, message: bytes, pkcs1: bool) -> bytes:
+    arguments = _choose_signature_arguments(key, "Private", pkcs1)
     if arguments is None:
         raise OptionError("this type of key cannot sign statements; use RSA, P-256, P-384, P-521, Ed25519 or Ed448")
     return key.sign(message, *arguments)
 
 
-def _verify(key: Any, signature: bytes, message: bytes) -> None:
-    arguments = _choose_signature_arguments(key, "Public")
+def _verify(key: Any, signature: bytes, message: bytes, pkcs1: bool) -> None:
+    arguments = _choose_signature_arguments(key, "Public", pkcs1)
     if arguments is None:
         raise SignatureInvalid("the certificate's key cannot sign statements")
     key.verify(signature, message, *arguments)

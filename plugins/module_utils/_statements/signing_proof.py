@@ -5,6 +5,8 @@
 
 Only the key's holder can sign it, so no host can block the archiving of another host's key by registering it. The proof
 is useless elsewhere: it states only that the key signs, and a replay states the same again.
+
+An RSA key on a token may be limited to PKCS#1 v1.5, so this statement, and no other, is also valid with that padding.
 """
 
 from __future__ import annotations
@@ -17,15 +19,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
     PossessionNotProven,
+    SignatureInvalid,
+    TokenError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Statement
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
+    from cryptography.hazmat.primitives.asymmetric import rsa
 except ImportError as error:
     record_missing_library(error)
 
@@ -60,6 +65,10 @@ def require_proof(private_key: Any, key_id: str) -> bytes:
     """
     try:
         return SigningProof(key_id).sign(private_key)
+    except TokenError:
+        if not isinstance(private_key, rsa.RSAPrivateKey):
+            raise
+        return dsse.sign(SigningProof(key_id).dump(), SigningProof.PAYLOAD_TYPE, private_key, pkcs1=True)
     except OptionError as error:
         raise PossessionNotProven(f"key {key_id}: there is no proof of possession for it: {error}") from error
 
@@ -77,8 +86,15 @@ def verify(proof: bytes, public_key: bytes, key_id: str) -> None:
         if algorithm in _algorithms.ML_DSA.values():
             post_quantum.require_library(algorithm)
         loaded = serialization.load_der_public_key(public_key)
-        stated_id = SigningProof.verify(proof, loaded).key_id
+        stated_id = _verify_either_padding(proof, loaded).key_id
     except (FormatError, ValueError, UnsupportedAlgorithm) as error:
         raise PossessionNotProven(f"key {key_id}: the host did not prove that it holds this signing key") from error
     if stated_id != key_id:
         raise PossessionNotProven(f"key {key_id}: the host proved that it holds another key")
+
+
+def _verify_either_padding(proof: bytes, public_key: Any) -> SigningProof:
+    try:
+        return SigningProof.verify(proof, public_key)
+    except SignatureInvalid:
+        return SigningProof.parse(dsse.verify_with_key(proof, SigningProof.PAYLOAD_TYPE, public_key, pkcs1=True))

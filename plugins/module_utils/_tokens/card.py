@@ -25,8 +25,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, signing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_error, get_error_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import expose_all_operations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
+    describe_error,
+    expose_all_operations,
+    get_error_name,
+)
 
 try:
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa

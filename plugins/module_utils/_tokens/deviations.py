@@ -32,6 +32,16 @@ class Deviations:
         relabelling: What C_SetAttributeValue does for a label, if that function exists.
         backs_up_only_extractable_keys: The vendor's backup omits keys that were created as unextractable.
         omitted_attributes: The attributes that a key's template must not mention, whatever their value.
+        omitted_certificate_attributes: The same for a certificate's template.
+        assigns_no_id: A key pair that is generated without an ID gets none.
+        truncates_batch_reads: Reading several attributes succeeds although one is missing, and python-pkcs11 then
+            drops all that follow.
+        has_constant_usage: The usage attributes depend only on a key's type; CKA_ALLOWED_MECHANISMS has the truth.
+        generates_dual_use_rsa: A generated RSA key signs and decrypts, whatever its template says.
+        adds_decrypt_to_signing_keys: An RSA signing key always reports CKA_DECRYPT.
+        blocks_after_refused_decryption: The session stays busy, and the key cannot be destroyed by this process.
+        repeats_handles: Once the object with the handle 1 is destroyed, new objects get the handles of existing ones,
+            until the library is loaded again.
     """
 
     refuses_copies: bool = False
@@ -40,6 +50,14 @@ class Deviations:
     relabelling: Relabelling = "in_place"
     backs_up_only_extractable_keys: bool = False
     omitted_attributes: tuple[str, ...] = ()
+    omitted_certificate_attributes: tuple[str, ...] = ()
+    assigns_no_id: bool = False
+    truncates_batch_reads: bool = False
+    has_constant_usage: bool = False
+    generates_dual_use_rsa: bool = False
+    adds_decrypt_to_signing_keys: bool = False
+    blocks_after_refused_decryption: bool = False
+    repeats_handles: bool = False
 
 
 #: By the token's model or manufacturer, or else by the library's manufacturer.
@@ -50,18 +68,27 @@ _KNOWN = {
         relabelling="apparent",  # yubihsm_pkcs11.c, C_SetAttributeValue
         backs_up_only_extractable_keys=True,  # yubihsm_pkcs11.c: the capability exportable-under-wrap
         omitted_attributes=("UNWRAP",),  # yubihsm_pkcs11.c: before 2.7.2, even false asks for a wrap key
+        omitted_certificate_attributes=("MODIFIABLE",),  # yubihsm_pkcs11.c, C_CreateObject
     ),
     # github.com/Nitrokey/nethsm-pkcs11 2.0.0, pkcs11/src/
     "NetHSM": Deviations(
         refuses_copies=True,  # api/object.rs
         refuses_private_data=True,  # backend/key.rs
         relabelling="by_id",  # api/object.rs
+        truncates_batch_reads=True,  # api/object.rs
+        has_constant_usage=True,  # backend/db/object.rs
+        generates_dual_use_rsa=True,  # backend/key.rs, generate_key_from_template
     ),
     # github.com/tpm2-software/tpm2-pkcs11 1.9.0, src/lib/
     "tpm2-software.github.io": Deviations(
         refuses_import=True,  # object.c
         omitted_attributes=("VERIFY", "ENCRYPT"),  # tpm.c ties the first to decrypting, and the second to signing
+        assigns_no_id=True,  # observed on swtpm
+        blocks_after_refused_decryption=True,  # observed on swtpm
+        repeats_handles=True,  # token.c, token_add_tobject
     ),
+    # github.com/OpenSC/OpenSC, src/libopensc/
+    "piv_II": Deviations(adds_decrypt_to_signing_keys=True),  # pkcs15-piv.c
 }
 
 #: Each listed slot with its library's manufacturer, by ``id``. A python-pkcs11 slot does not refer to its library, and

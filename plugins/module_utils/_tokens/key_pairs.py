@@ -21,17 +21,19 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import os
-from dataclasses import dataclass, field
+import re
+from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
+    OptionError,
     TokenError,
     TokenMisbehaved,
     UnsafeTokenRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, probe, templates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations, objects, probe, templates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
     describe_write_error,
     get_error_name,
@@ -40,12 +42,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import REMOVED, UNFINISHED, TokenObject
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
-    from pkcs11 import Attribute, KeyType, ObjectClass, ObjectHandleInvalid, PKCS11Error
+    from pkcs11 import Attribute, KeyHandleInvalid, KeyType, ObjectClass, ObjectHandleInvalid, PKCS11Error
     from pkcs11.mechanisms import Mechanism
 
 _MONTGOMERY_KEY_PAIR_GEN = 0x1056  # CKM_EC_MONTGOMERY_KEY_PAIR_GEN, which python-pkcs11 has no name for
 #: The prefix of a removed certificate's ID.
 _REMOVED_ID_PREFIX = b"removed "
+#: The names of keys on a token whose labels are IDs.
+_UNIQUE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}")
 _CURVES = [name for name, algorithm in BY_NAME.items() if algorithm.parameters]
 ALGORITHMS = ("rsa-2048", "rsa-3072", "rsa-4096", *_CURVES)
 
@@ -105,6 +109,35 @@ def check_token_can_generate(token: Any, algorithm: str) -> None:
         )
 
 
+def check_name(token: Any, label: str, object_id: bytes | None) -> None:
+    """Raise OptionError unless the token can give a key this label and ID."""
+    if deviations.find(token).relabelling != "by_id":
+        return
+    if not _UNIQUE_NAME.fullmatch(label):
+        raise OptionError(
+            "key: a label on this token has up to 128 ASCII letters, digits and ._-, and starts with a letter or a "
+            "digit; give another object="
+        )
+    if object_id not in (None, label.encode()):
+        raise OptionError("key: on this token, a key's ID is its label; remove id= from the URI")
+
+
+def check_single_usage(token: Any, algorithm: str, usage: str, accepted: tuple[str, ...]) -> None:
+    """Raise UnsafeTokenRefused if the token is known to generate such a key with a second, unaccepted usage."""
+    if not (algorithm.startswith("rsa-") and deviations.find(token).generates_dual_use_rsa):
+        return
+    cause = "every RSA key that this token generates can both sign and decrypt"
+    if usage == "key_transport":
+        raise UnsafeTokenRefused(
+            f"{cause}, and so counts as a signing key. Import an archived key that only decrypts, with "
+            "through_memory: true, or generate one with the vendor's tool"
+        )
+    finding = probe.Finding("signing_key_does_not_decrypt", probe.FAILS, cause)
+    if finding.name not in accepted:
+        line = probe.format_acceptance(accepted, [finding])
+        raise UnsafeTokenRefused(f"{cause}; choose algorithm: ec-p256, or accept this with {line}")
+
+
 def _list_mechanisms(token: Any) -> set[int]:
     return {int(mechanism) for mechanism in token.slot.get_mechanisms()}
 
@@ -145,6 +178,7 @@ class Draft:
         self.new = new
         self.signs = signs
         self._session = session
+        self._is_named_by_id = deviations.find(session.token).relabelling == "by_id"
         public_handle, private_handle = self._generate_pair(self._INITIAL_OVERRIDES)
         #: The objects that ``discard`` destroys, in reverse order.
         self._to_discard = [public_handle, private_handle]
@@ -157,6 +191,8 @@ class Draft:
             raise
         self.key_id = hashlib.sha256(self.public_key).hexdigest()
         self.object_id = new.object_id or bytes.fromhex(self.key_id)[:20]
+        if self._is_named_by_id:
+            self.object_id = new.label.encode()
 
     def _generate_pair(self, overrides: dict[str, Any]) -> tuple[Any, Any]:
         """Generate a key pair with these attribute overrides, and return the public and private handles."""
@@ -226,7 +262,8 @@ class Draft:
     def _read_and_check_private_key(self, handle: Any) -> TokenObject:
         """Read the private key back, and raise TokenMisbehaved unless it has the requested attributes."""
         private = objects.read(handle, self.public_key)
-        templates.check(private, self.new.usage, self.new.extractable, self.new.unwraps, self.new.sealed)
+        excused = replace(private, attributes=templates.excuse_decryption(private, self.new.usage, self.new.accepted))
+        templates.check(excused, self.new.usage, self.new.extractable, self.new.unwraps, self.new.sealed)
         return private
 
 
@@ -239,10 +276,13 @@ class CardDraft(Draft):
         """Label a token object as removed, if possible, and destroy it."""
         with contextlib.suppress(PKCS11Error):  # as in ``mark_removed``
             handle[Attribute.LABEL] = _build_removed_label(self.new.draft_label)
-        handle.destroy()
+        with contextlib.suppress(KeyHandleInvalid):  # Some tokens destroy a public key with its private key.
+            handle.destroy()
 
     def _find_public_handle(self) -> Any:
         """Find the public key object by its ID, because some cards return another one when they generate a pair."""
+        if self._is_named_by_id:
+            return super()._find_public_handle()
         query = {Attribute.CLASS: ObjectClass.PUBLIC_KEY, Attribute.ID: self.private[Attribute.ID]}
         handles = list(self._session.get_objects(query))
         if len(handles) != 1:
@@ -256,7 +296,7 @@ class CardDraft(Draft):
         if failure is not None and failure.name not in self.new.accepted:
             raise UnsafeTokenRefused(
                 f"the token does not enforce the usage {self.new.usage}: {failure.detail}. The new key was destroyed; "
-                f"use another token, or accept this with accept_findings: [{failure.name}]"
+                f"use another token, or accept this with {probe.format_acceptance(self.new.accepted, [failure])}"
             )
 
         self._set_id_and_label()
@@ -264,6 +304,9 @@ class CardDraft(Draft):
         return Pair(objects.read(self.private, self.public_key), objects.read(self._public, self.public_key))
 
     def _set_id_and_label(self) -> None:
+        if self._is_named_by_id:
+            self.private[Attribute.ID] = self.object_id  # This renames both objects.
+            return
         # The private key gets its label last, so a private key with that label is complete.
         self._public[Attribute.ID] = self.object_id
         self.private[Attribute.ID] = self.object_id
@@ -276,7 +319,11 @@ def _generate_for_usage(session: Any, new: NewKey, signs: bool, overrides: dict[
 
     With ``signs``, an encryption key can also sign, for its own CSR.
     """
+    objects.require_unique_handles(session)
     attributes = {getattr(Attribute, name): value for name, value in overrides.items()}
+    attributes.update(templates.build_generation_overrides(session.token))
+    if deviations.find(session.token).assigns_no_id:
+        attributes.setdefault(Attribute.ID, os.urandom(8))  # Only an ID links the two objects.
     private = templates.build_private_template(new.usage, new.extractable, signs, new.unwraps)
     private.update(attributes)
     public = templates.build_public_template(new.usage)
@@ -343,8 +390,8 @@ def destroy_object(item: TokenObject, label: str | None = None) -> None:
     try:
         item.handle.destroy()
     except PKCS11Error as error:
-        if isinstance(error, ObjectHandleInvalid) and _is_gone(item):
-            return  # another host that shares the token has just destroyed it
+        if isinstance(error, (ObjectHandleInvalid, KeyHandleInvalid)) and _is_gone(item):
+            return  # It went with its private key, or another host that shares the token has just destroyed it.
         raise TokenError(f"destroying the key {item.label!r}: the token returned {get_error_name(error)}") from error
 
 
@@ -368,6 +415,8 @@ def mark_removed(item: TokenObject, label: str | None = None) -> None:
 
     A certificate also gets a new ID, because cards refuse duplicates.
     """
+    if deviations.find(item.handle.session.token).relabelling == "by_id":
+        return  # It is destroyed in one step, and a new ID for a certificate would rename its key.
     label = label or _build_removed_label(item.label)
     with contextlib.suppress(PKCS11Error):  # An unmodifiable object keeps its label, and is destroyed in one step.
         if item.label != label:

@@ -211,6 +211,19 @@ def has_one_cause(error: Exception) -> bool:
     return get_error_name(error) in _CAUSES
 
 
+def expose_all_operations(key: Any) -> Any:
+    """Return the python-pkcs11 key with methods for all operations, so that only the token can refuse one."""
+    from pkcs11 import _pkcs11
+
+    missing_mixins = []
+    for name in ("DecryptMixin", "SignMixin", "DeriveMixin", "WrapMixin", "UnwrapMixin"):
+        mixin = getattr(_pkcs11, name)
+        if not isinstance(key, mixin):
+            missing_mixins.append(mixin)
+    key_class = type("Unguarded", (*missing_mixins, type(key)), {})
+    return key_class(key.wrapper)
+
+
 def get_token_facts(token: Any) -> TokenFacts:
     """Return the public information of a python-pkcs11 token."""
     flags = []

@@ -9,7 +9,7 @@
 - A private key whose writing was interrupted has its label and usage but no key material, and SoftHSM crashes when it
   is used. It is ``unfinished``, and ``require_consistent_key`` rejects it.
 - Private objects are missing without a login.
-- Attributes that cards misreport are corrected (claims.py).
+- Attributes that tokens misreport are corrected (claims.py).
 """
 
 from __future__ import annotations
@@ -24,9 +24,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     HalvesDiffer,
     KeyUnreadable,
+    TokenError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import claims
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import claims, deviations
 
 try:
     from cryptography.hazmat.primitives.asymmetric import ec, rsa
@@ -140,7 +141,7 @@ def survey(session: Any, labels: Collection[str] | None = None) -> list[TokenObj
         labels: To save time, read in full only the objects with these labels and those that share an ID with them.
             A label includes its tagged forms. The others have only their kind, label and ID.
     """
-    handles = list(session.get_objects({Attribute.TOKEN: True}))
+    handles = _search(session, {Attribute.TOKEN: True})
     items = [read(handle) for handle in handles] if labels is None else _read_selected(handles, labels)
 
     public_keys_by_id: dict[str, list[TokenObject]] = {}
@@ -172,7 +173,23 @@ def _read_selected(handles: list[Any], labels: Collection[str]) -> list[TokenObj
 def list_names(session: Any, kind: str) -> list[TokenObject]:
     """Return all token objects of one kind, with only their label and ID."""
     query = {Attribute.TOKEN: True, Attribute.CLASS: getattr(ObjectClass, kind.upper())}
-    return [_read_names(handle) for handle in session.get_objects(query)]
+    return [_read_names(handle) for handle in _search(session, query)]
+
+
+def _search(session: Any, query: dict[Any, Any]) -> list[Any]:
+    """Return the matching objects, each once: a key that a library lists twice must not pass for its own copy."""
+    return list({found.handle: found for found in session.get_objects(query)}.values())
+
+
+def require_unique_handles(session: Any) -> None:
+    """Raise TokenError if a new object could get the handle of an existing key, which would be changed in its place."""
+    if not deviations.find(session.token).repeats_handles:
+        return
+    numbers = [found.handle for found in session.get_objects({Attribute.TOKEN: True})]
+    if numbers and 1 not in numbers:
+        raise TokenError(
+            "the token's library cannot safely create objects in the task that has removed its oldest one; run again"
+        )
 
 
 def describe_private_keys(items: Iterable[TokenObject]) -> str:
@@ -295,6 +312,8 @@ def _lacks_key_material(key_type: str | None, attributes: dict[str, Any]) -> boo
 def read_attributes(handle: Any, names: tuple[str, ...]) -> dict[str, Any]:
     """Return, by name, those of the requested attributes that the token reports for an object."""
     names_by_number = {int(getattr(Attribute, name)): name for name in names if hasattr(Attribute, name)}
+    if deviations.find(handle.session.token).truncates_batch_reads:
+        return _read_attributes_one_by_one(handle, names_by_number)
     try:
         values = handle.get_attributes([Attribute(number) for number in names_by_number])
     except (pkcs11.PKCS11Error, ValueError, NotImplementedError):

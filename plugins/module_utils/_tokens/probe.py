@@ -15,7 +15,7 @@ otherwise each new key is tested itself (``check_usage_enforcement``).
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property, partial
@@ -23,7 +23,11 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import PKCS1_REFUSED_MESSAGE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import get_error_name
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations, templates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
+    expose_all_operations,
+    get_error_name,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import UNFINISHED
 
 try:
@@ -34,7 +38,7 @@ except ImportError as error:
     record_missing_library(error)
 
 with suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
-    from pkcs11 import Attribute, KeyType, MechanismFlag, PKCS11Error
+    from pkcs11 import Attribute, KeyHandleInvalid, KeyType, MechanismFlag, PKCS11Error
     from pkcs11.mechanisms import KDF, Mechanism
     from pkcs11.util.ec import encode_named_curve_parameters
 
@@ -42,6 +46,9 @@ HOLDS = "holds"
 FAILS = "fails"
 UNKNOWN = "unknown"
 _DECRYPTING = 0x00000100 | 0x00000200  # CKF_ENCRYPT, CKF_DECRYPT
+#: Test signatures are made over well-formed input, so that a refusal is due to the key's usage.
+_DIGEST = bytes(range(32))
+_DIGEST_INFO = bytes.fromhex("3031300d060960864801650304020105000420") + _DIGEST
 
 
 @dataclass(frozen=True)
@@ -73,11 +80,23 @@ def probe(session: Any, label: str = UNFINISHED) -> list[Finding]:
     Raises:
         PKCS11Error: The token does not destroy the test keys.
     """
-    keys = _TestKeys(session, label)
-    try:
-        return [_run_test(name, test, keys) for name, test in _TESTS.items()]
-    finally:
-        keys.destroy()
+    # Where labels are unique, the keys of one test must be gone before the next.
+    has_unique_labels = deviations.find(session.token).relabelling == "by_id"
+    batches = [[name] for name in _TESTS] if has_unique_labels else [list(_TESTS)]
+    findings = []
+    for names in batches:
+        keys = _TestKeys(session, label)
+        try:
+            findings += [_run_test(name, _TESTS[name], keys) for name in names]
+        finally:
+            keys.destroy()
+    return findings
+
+
+def format_acceptance(accepted: Iterable[str], findings: Iterable[Finding]) -> str:
+    """Return the line of an item that accepts the failed tests, and those that it accepts already."""
+    failed = [finding.name for finding in findings if finding.outcome == FAILS]
+    return f"accept_findings: [{', '.join(dict.fromkeys([*accepted, *failed]))}]"
 
 
 def check_usage_enforcement(key: Any, usage: str, is_rsa: bool) -> Finding | None:
@@ -88,19 +107,6 @@ def check_usage_enforcement(key: Any, usage: str, is_rsa: bool) -> Finding | Non
         name = "signing_key_does_not_decrypt" if is_rsa else "signing_key_does_not_agree"
     finding = _run_test(name, _TESTS[name], _ExistingKey(key))
     return finding if finding.outcome == FAILS else None
-
-
-def expose_all_operations(key: Any) -> Any:
-    """Return the python-pkcs11 key with methods for all operations, so that only the token can refuse one."""
-    from pkcs11 import _pkcs11
-
-    missing_mixins = []
-    for name in ("DecryptMixin", "SignMixin", "DeriveMixin", "WrapMixin", "UnwrapMixin"):
-        mixin = getattr(_pkcs11, name)
-        if not isinstance(key, mixin):
-            missing_mixins.append(mixin)
-    key_class = type("Unguarded", (*missing_mixins, type(key)), {})
-    return key_class(key.wrapper)
 
 
 def _run_test(name: str, test: Callable[[_TestKeys], str], keys: _TestKeys) -> Finding:
@@ -148,7 +154,8 @@ class _TestKeys:
         """Destroy the test keys, each private key before its public key."""
         while self._generated:
             handle = self._generated.pop()
-            handle.destroy()
+            with suppress(KeyHandleInvalid):  # Some tokens destroy a public key with its private key.
+                handle.destroy()
 
     def _generate(self, description: str, generate: Callable[[], Any]) -> Any:
         """Generate a test key, remember it for ``destroy``, and return the private or secret key."""
@@ -196,8 +203,13 @@ class _TestKeys:
         template = {Attribute.EXTRACTABLE: False}
         return self._generate(
             "generating a P-256 key",
-            lambda: parameters.generate_keypair(label=self._label, capabilities=uses, private_template=template),
+            lambda: parameters.generate_keypair(label=self._label, capabilities=uses, **self._adapt(template)),
         )
+
+    def _adapt(self, private: dict[Any, Any]) -> dict[str, dict[Any, Any]]:
+        """Return the template arguments for generating a pair, as the token's library needs them."""
+        overrides = templates.build_generation_overrides(self.session.token)
+        return {"public_template": overrides, "private_template": {**private, **overrides}}
 
     def _generate_rsa_key(self, uses: int, **attributes: bool) -> Any:
         """Generate an RSA test key with the capability flags ``uses``, and return the private key."""
@@ -205,7 +217,7 @@ class _TestKeys:
         return self._generate(
             "generating an RSA key",
             lambda: self.session.generate_keypair(
-                KeyType.RSA, 2048, label=self._label, capabilities=uses, private_template=template
+                KeyType.RSA, 2048, label=self._label, capabilities=uses, **self._adapt(template)
             ),
         )
 
@@ -226,11 +238,14 @@ class _ExistingKey(_TestKeys):
 
 def _prepare_signing(key: Any, mechanism: Any) -> Callable[[], Any]:
     """Return a function that signs a test message with the key."""
-    return lambda: expose_all_operations(key).sign(b"probe", mechanism=mechanism)
+    message = _DIGEST_INFO if mechanism == Mechanism.RSA_PKCS else _DIGEST
+    return lambda: expose_all_operations(key).sign(message, mechanism=mechanism)
 
 
 def _prepare_decryption(key: Any) -> Callable[[], Any]:
     """Return a function that decrypts a test message with the RSA key."""
+    if deviations.find(key.session.token).blocks_after_refused_decryption and not key[Attribute.DECRYPT]:
+        raise _Inconclusive("a refused decryption would block the token's library")
     modulus = int.from_bytes(key[Attribute.MODULUS], "big")
     exponent = int.from_bytes(key[Attribute.PUBLIC_EXPONENT], "big")
     try:
@@ -280,6 +295,8 @@ def _test_agreement_key_does_not_sign(keys: _TestKeys) -> str:
 
 def _test_usage_cannot_be_changed(keys: _TestKeys) -> str:
     """Check that the token refuses to set DECRYPT on an unmodifiable signing key, and describe the refusal."""
+    if deviations.find(keys.session.token).has_constant_usage:
+        raise _Inconclusive("the token's attributes do not show a key's usage")
     key = keys.signing
 
     def allow_decryption() -> None:

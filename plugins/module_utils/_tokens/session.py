@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import stat
+import struct
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
@@ -28,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri impor
 
 try:
     import pkcs11
+    from pkcs11.attributes import AttributeMapper
 except ImportError:
     pkcs11 = None
 
@@ -56,7 +58,7 @@ def opened(token: Any, pin: str | None = None, user_type: str = USER, writable: 
         keyword = "user_pin" if user_type == USER else "so_pin"
         login[keyword] = pin
     try:
-        session = token.open(rw=writable or user_type == SECURITY_OFFICER, **login)
+        session = token.open(rw=writable or user_type == SECURITY_OFFICER, attribute_mapper=_build_mapper(), **login)
     except (pkcs11.PinIncorrect, pkcs11.PinLenRange, pkcs11.PinInvalid) as error:
         _logins.record(facts, user_type, str(pin), is_accepted=False)
         raise WrongPin(_explain_wrong_pin(facts, token, user_type)) from error
@@ -84,6 +86,15 @@ def opened(token: Any, pin: str | None = None, user_type: str = USER, writable: 
         finally:
             with suppress(pkcs11.UserNotLoggedIn):  # Some cards log the user out when they refuse an operation.
                 session.close()
+
+
+def _build_mapper() -> Any:
+    """Return python-pkcs11's attribute decoder, extended to read ALLOWED_MECHANISMS as a list of numbers."""
+    mapper = AttributeMapper()
+    mapper.register_handler(
+        pkcs11.Attribute.ALLOWED_MECHANISMS, bytes, lambda value: [item[0] for item in struct.iter_unpack("L", value)]
+    )
+    return mapper
 
 
 def record_new_pin(token: Any, user_type: str, pin: str | None) -> None:

@@ -11,8 +11,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_error
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import expose_all_operations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
+    describe_error,
+    expose_all_operations,
+    get_error_name,
+)
 
 try:
     from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature
@@ -59,9 +62,14 @@ def sign(
             return bytes(key.sign(message, mechanism=Mechanism.EDDSA, **login))
         digest = hashlib.new(hash_name, message).digest()
         if algorithm.startswith("rsa-"):
-            # Every token supports PKCS#1 v1.5 over a complete DigestInfo.
-            digest_info = bytes.fromhex(_DIGEST_INFO[hash_name]) + digest
-            return bytes(key.sign(digest_info, mechanism=Mechanism.RSA_PKCS, **login))
+            # Most tokens sign a complete DigestInfo. A TPM's key that cannot decrypt needs the message itself.
+            try:
+                digest_info = bytes.fromhex(_DIGEST_INFO[hash_name]) + digest
+                return bytes(key.sign(digest_info, mechanism=Mechanism.RSA_PKCS, **login))
+            except PKCS11Error as error:
+                if get_error_name(error).startswith("Pin"):  # A rejected PIN is never tried twice.
+                    raise
+            return bytes(key.sign(message, mechanism=Mechanism[f"{hash_name.upper()}_RSA_PKCS"], **login))
         raw = bytes(key.sign(digest, mechanism=Mechanism.ECDSA, **login))
     except PKCS11Error as error:
         raise TokenError(f"signing a CSR: the token returned {describe_error(error)}") from error

@@ -10,15 +10,16 @@ could be relaxed later guarantees nothing.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMisbehaved
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import get_error_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
-    from pkcs11 import Attribute, PKCS11Error
+    from pkcs11 import DEFAULT, Attribute, PKCS11Error
 
 #: By usage, the operations of the private key and of the public key (docs/reference/tokens.md). All others are false.
 _USES: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
@@ -60,6 +61,30 @@ def build_public_template(usage: str) -> dict[Any, Any]:
     _private_uses, public_uses = _USES[usage]
     template = {name: name in public_uses for name in _PUBLIC_USES}
     return _resolve_attribute_names({**template, "PRIVATE": False, "MODIFIABLE": False, "TOKEN": True})
+
+
+def build_generation_overrides(token: Any) -> dict[Any, Any]:
+    """Return the entries that a token's library needs in both templates of a pair to generate.
+
+    python-pkcs11 adds attributes of its own, and leaves out those that have the value DEFAULT.
+    """
+    known = deviations.find(token)
+    overrides = dict.fromkeys(known.omitted_attributes, DEFAULT)
+    if known.relabelling == "by_id":
+        overrides["ID"] = DEFAULT  # It would take the place of the label.
+    return _resolve_attribute_names(overrides)
+
+
+def excuse_decryption(key: TokenObject, usage: str, accepted: Collection[str]) -> Mapping[str, bool]:
+    """Return a key's attributes for ``find_faults``, without a DECRYPT that no signing key on its token can avoid.
+
+    SIGN is still required, so the key is never archived. ``accepted`` is the item's ``accept_findings``.
+    """
+    known = deviations.find(key.handle.session.token)
+    is_accepted = known.generates_dual_use_rsa and "signing_key_does_not_decrypt" in accepted
+    if usage in _SIGNING and (is_accepted or known.adds_decrypt_to_signing_keys):
+        return {**key.attributes, "decrypt": False}
+    return key.attributes
 
 
 def _resolve_attribute_names(attributes: dict[str, Any]) -> dict[Any, Any]:

@@ -30,7 +30,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     build_predecessor_name,
     build_successor_name,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import importing, key_pairs, objects
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
+    deviations,
+    importing,
+    key_pairs,
+    objects,
+    templates,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error, token_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
@@ -146,13 +152,13 @@ def plan_replacement(token: OpenToken, key: TokenObject, der: bytes) -> Update:
 
 def apply(token: OpenToken, update: Update) -> None:
     """Write, relabel and remove certificates as planned; raise TokenError if the token refuses."""
-    if not token.can_copy_objects:
+    if not token.capabilities.can_copy:
         _destroy(token, update.obsolete)
     if update.new:
         _write(token, update.new, update.label, update.key.object_id)
     for stored, label in update.relabelled:
         _relabel(token, stored, label)
-    if token.can_copy_objects:
+    if token.capabilities.can_copy:
         _destroy(token, update.obsolete)
 
 
@@ -233,15 +239,19 @@ def _parse(der: bytes) -> _Facts | None:
 
 
 def _write(token: OpenToken, der: bytes, label: str, object_id: str) -> None:
+    template = importing.build_certificate_template(der, label, bytes.fromhex(object_id))
+    omitted = deviations.find(token.token).omitted_certificate_attributes
     try:
-        token.session.create_object(importing.build_certificate_template(der, label, bytes.fromhex(object_id)))
+        token.session.create_object(templates.omit_attributes(template, omitted))
     except PKCS11Error as error:
         raise TokenError(f"writing the certificate: the token returned {describe_write_error(error)}") from error
 
 
 def _relabel(token: OpenToken, stored: StoredCertificate, label: str) -> None:
     """Change a certificate's label: in place on a card, and otherwise by a copy, which a killed run may have left."""
-    if not token.can_copy_objects:
+    if token.capabilities.relabelling == "by_id":
+        return  # It has been renamed with its key.
+    if not token.capabilities.can_copy:
         try:
             stored.item.handle[Attribute.LABEL] = label
         except PKCS11Error as error:
@@ -257,7 +267,7 @@ def _relabel(token: OpenToken, stored: StoredCertificate, label: str) -> None:
 def _destroy(token: OpenToken, certificates: Iterable[StoredCertificate]) -> None:
     """Destroy certificate objects. Only a card takes several steps for that, and so needs them marked first."""
     for stored in certificates:
-        if token.can_copy_objects:
+        if token.capabilities.can_copy:
             # Another host that shares the token may just have destroyed it.
             with token_errors("removing a certificate"), contextlib.suppress(ObjectHandleInvalid):
                 stored.item.handle.destroy()

@@ -244,7 +244,7 @@ class TokenKeys(ProvingStore):
         key = TokenKey(facts, pair.private, token.pin, self._stored_csrs)
         if facts.bound_usage in usages.SIGNING:
             return key
-        if not token.can_copy_objects:
+        if not token.capabilities.has_session_keys:  # Only a session key can have signed its own CSR.
             return replace(key, on_card=True)
 
         stored = self._stored_csrs.read(facts.key_id)
