@@ -122,7 +122,7 @@ options:
             M(keyops.lifecycle.key_recovery).
           - V(possible) allows the key to be wrapped by other keys on the token, if the token supports that.
           - V(never) generates a non-extractable key, which cannot leave the token even in wrapped form.
-          - Signing keys are always non-extractable.
+          - Signing keys are never archived. They are non-extractable, except as O(keys[].extractable) describes.
         type: str
         choices: [required, possible, never]
         default: possible
@@ -201,6 +201,16 @@ options:
             they get one key. For keys on tokens only. Requires a vault.
         type: str
         version_added: 1.2.0
+      extractable:
+        description:
+          - Generate a V(certificate_signing) key on a token as extractable, so that the vendor's backup can include it.
+            Anyone with the PIN may then be able to wrap the key. This collection neither archives nor exports it.
+          - It takes effect only if O(policy) sets C(usages.certificate_signing.extractable) to V(allowed). Otherwise,
+            for other signing keys, and for an existing key that is not extractable, it causes only a warning.
+          - Ignored for key files, and for nonsigning keys, which follow O(keys[].archive).
+        type: bool
+        default: false
+        version_added: 1.3.0
       accept_findings:
         description:
           - Names of properties that the token is not required to enforce. By default, a signing key is generated only

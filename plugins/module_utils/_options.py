@@ -258,6 +258,7 @@ KEY_ON_TOKEN = {
     **_CERTIFICATE_ON_TOKEN,
     "request": {"type": "dict", "options": CSR_CONTENT},
     "accept_findings": {"type": "list", "elements": "str", "default": []},
+    "extractable": {"type": "bool", "default": False},
     "sealed": {"type": "bool", "default": True},
     "shared_hsm": {"type": "str"},
 }

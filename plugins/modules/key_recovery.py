@@ -57,7 +57,9 @@ options:
         choices: [age]
         version_added: 1.1.0
       extractable:
-        description: Whether the token may wrap the key, which is required to rotate it or to archive it again.
+        description: >-
+          Whether the token may wrap the key, which is required to archive it again. A rotation requires it only on a
+          token that relabels keys by copying them, such as SoftHSM2.
         type: bool
         default: false
       unwrap:

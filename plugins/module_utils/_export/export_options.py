@@ -144,8 +144,8 @@ def _read_spec(item: ExportItem) -> ExportSpec:
         location = KeyLocation.parse(key["key"])
         if location.capabilities.wraps_keys:
             raise KeyReferenceError(
-                "key: a key on a token never leaves it in plaintext, so it cannot be exported; archive it, and "
-                "recover it into the other token"
+                "key: a key on a token never leaves it in plaintext, so it cannot be exported. If it is a decryption "
+                "key, archive it, and recover it into the other token"
             )
         if location.file is None:
             raise location.kind.explain_unsupported("exported")

@@ -42,6 +42,7 @@ class KeyItem(ExistingKeyItem):
     certificate_on_token: bool
     request: RequestOptions | None
     accept_findings: list[str]
+    extractable: bool
     sealed: bool
     shared_hsm: str | None
 

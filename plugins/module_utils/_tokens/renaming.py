@@ -6,7 +6,7 @@
 A card can relabel its objects. On a token that can copy objects, not even the label of an unmodifiable key can change:
 
 - A key that was generated as modifiable for this purpose is copied to an unmodifiable key with the new label.
-- An extractable key is wrapped and unwrapped under the new label by its token, and never appears in plaintext.
+- An extractable nonsigning key is wrapped and unwrapped under the new label by its token, and is never in plaintext.
 - Any other key keeps its label (``find_obstacle``).
 
 The key keeps its operations and protection, which are read back from the token.
@@ -58,8 +58,11 @@ def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
     Args:
         can_copy: Whether the token can copy objects (``calls.can_copy_objects``).
     """
-    if not can_copy or private.attributes.get("modifiable") or private.attributes.get("extractable"):
+    if not can_copy or private.attributes.get("modifiable"):
         return None
+    if private.attributes.get("extractable"):
+        signs = private.attributes.get("sign")  # a signing key is never wrapped
+        return f"the key {private.label!r} is sealed and signs, so it cannot be relabelled" if signs else None
     return f"the key {private.label!r} is sealed and unextractable, so it cannot be relabelled"
 
 

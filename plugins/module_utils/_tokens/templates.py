@@ -103,7 +103,8 @@ def find_faults(
 
     Args:
         attributes: The key's boolean PKCS#11 attributes, by lower-case name.
-        extractable: The required value, or None for either. A signing key must never be extractable.
+        extractable: The required value, or None for either. A signing key must not be extractable, except that true
+            accepts either value for a CA's key.
         unwraps: The required value of UNWRAP, or None for either.
         sealed: Whether the key must be unmodifiable.
     """
@@ -116,7 +117,8 @@ def find_faults(
         del expected["modifiable"]
     if usage in _SIGNING:
         del expected["sign_recover"]  # This is a form of signing, too.
-        expected["extractable"] = False
+        if not (extractable and usage == "certificate_signing"):
+            expected["extractable"] = False
     elif extractable is not None:
         expected["extractable"] = extractable
 

@@ -100,7 +100,7 @@ _GROUP_RULES = ("minimum_threshold", "minimum_agents", "post_quantum_layer", "mi
 
 KEY = PolicyCheck(
     "A key is generated or kept",
-    ("algorithms", *_STORAGE_RULES),
+    ("algorithms", *_STORAGE_RULES, "through_memory"),
     refuses=True,
     exceptions="The mode of an existing file only warns if the item sets none, since the task does not change it.",
 )
@@ -143,8 +143,12 @@ EXPORT = PolicyCheck(
     exceptions="The rules on storage do not apply to the owner's copy.",
 )
 _RECOVERY_EXCEPTIONS = "A policy never stands between a quorum and its data. Disk keys and drills are exempt."
-REQUEST = PolicyCheck("A recovery is requested", ("protection",), refuses=False, exceptions=_RECOVERY_EXCEPTIONS)
-RECOVERY = PolicyCheck("A key is recovered", _STORAGE_RULES, refuses=False, exceptions=_RECOVERY_EXCEPTIONS)
+REQUEST = PolicyCheck(
+    "A recovery is requested", ("protection", "through_memory"), refuses=False, exceptions=_RECOVERY_EXCEPTIONS
+)
+RECOVERY = PolicyCheck(
+    "A key is recovered", (*_STORAGE_RULES, "through_memory"), refuses=False, exceptions=_RECOVERY_EXCEPTIONS
+)
 
 LATER_ARCHIVE = PolicyExemption(
     "A decryption key is generated in a file, and not archived",

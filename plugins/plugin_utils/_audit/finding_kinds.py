@@ -464,6 +464,26 @@ CHANGE_ROLLED_BACK = Kind(
     title="New key or certificate that was rolled back",
     remedy="Run the playbook rotate, which tries it again, and names the service if that still fails.",
 )
+CA_KEY_EXTRACTABLE = Kind(
+    id="KL051",
+    slug="ca-key-extractable",
+    severity="info",
+    title="CA key that can leave its token in wrapped form",
+    remedy=(
+        "If the vendor's backup needs that, restrict the logins that may wrap keys, and accept this finding. Otherwise "
+        "remove extractable from its item, and rotate the key."
+    ),
+)
+KEY_THROUGH_MEMORY = Kind(
+    id="KL052",
+    slug="key-through-memory",
+    severity="info",
+    title="Token key that has passed through a host's memory",
+    remedy=(
+        "If the key must never have existed outside a token, replace it with one on a token that can wrap keys. "
+        "Otherwise accept this finding."
+    ),
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))

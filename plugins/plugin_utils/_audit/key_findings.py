@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     finding_kinds,
     fleet_keys,
     kept_files,
+    token_exposure,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
@@ -144,6 +145,7 @@ def evaluate_key(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterato
     yield from _evaluate_certificates(key, usage, context)
     yield from _evaluate_archive(key, usage, context)
     yield from _evaluate_policy(key, usage, context)
+    yield from _evaluate_exposure(key, usage, context)
 
 
 def evaluate_ca_key(key: ObservedKey, context: KeyContext) -> Iterator[Finding]:
@@ -153,6 +155,7 @@ def evaluate_ca_key(key: ObservedKey, context: KeyContext) -> Iterator[Finding]:
         *_evaluate_file(key, usage, context),
         *_evaluate_certificate_policy(key, usage, context),
         *_evaluate_policy(key, usage, context),
+        *_evaluate_exposure(key, usage, context),
     ]
     rules = context.policy.get_rules(usage.name) if context.policy else {}
     own_rules = [rule for rule in rules.values() if rule.section == f"usages.{usage.name}" and not rule.is_inherited]
@@ -462,6 +465,24 @@ def _evaluate_policy(key: ObservedKey, usage: Usage, context: KeyContext) -> Ite
         elif not kept_files.is_predecessor(key, context.vault):  # A predecessor no longer protects new data.
             remedy = context.planner.advise_on_age(key, usage.name)
             yield replace(finding, remedy=remedy) if remedy else finding
+
+
+def _evaluate_exposure(key: ObservedKey, usage: Usage, context: KeyContext) -> Iterator[Finding]:
+    """Report an extractable CA key and a key that has passed through memory, and the rules that forbid them."""
+    violations: list[Violation] = []
+    if token_exposure.is_extractable_ca_key(key, usage.name):
+        yield _build_finding(key, finding_kinds.CA_KEY_EXTRACTABLE, "its token reports it as extractable")
+        if context.policy:
+            violations += policy_evaluation.evaluate_extractable(context.policy, "certificate_signing")
+
+    evidence = token_exposure.find_memory_evidence(key, usage.name, context.vault)
+    if evidence:
+        yield _build_finding(key, finding_kinds.KEY_THROUGH_MEMORY, evidence)
+        if context.policy:
+            violations += policy_evaluation.evaluate_through_memory(context.policy, usage.name)
+
+    for violation in violations:
+        yield _build_violation_finding(key, violation)
 
 
 def _advise_on_algorithm(finding: Finding, key: ObservedKey, vault: ObservedVault | None) -> Finding:

@@ -341,6 +341,7 @@ def _read_key(
     if not isinstance(encrypted, bool):
         encrypted = None
 
+    attributes = _read_token_attributes(row.get("token"))
     build_key: Callable[..., IdentifiedKey | UnreadableKey] = IdentifiedKey
     if key_id is None:
         build_key = functools.partial(UnreadableKey, needs_library=_needs_library(row.get("error")))
@@ -364,7 +365,8 @@ def _read_key(
         error=_read_error_message(row.get("error")),
         declared=_resolve_numeric_owner(declared_by_path.get(path, declarations.UNDECLARED), row),
         path=path,
-        allows_everything=_allows_everything(row.get("token")),
+        allows_everything=token_facts.allows_everything(attributes),
+        is_extractable=attributes.get("extractable") is True,
         has_hard_links=row.get("hard_links") not in (None, 1),
         installed=installed_by_path.get(path),
         is_named=row.get("found") is False,
@@ -396,12 +398,10 @@ def _read_digest(value: object) -> str | None:
     return None
 
 
-def _allows_everything(token: object) -> bool:
-    """Return whether a key's PKCS#11 attributes let it both sign and decrypt."""
-    if not isinstance(token, Mapping):
-        return False
-    attributes = token.get("attributes")
-    return isinstance(attributes, Mapping) and token_facts.allows_everything(attributes)
+def _read_token_attributes(token: object) -> Mapping[str, bool]:
+    """Return a key's PKCS#11 attributes; none if it is not on a token, or they are malformed."""
+    attributes = token.get("attributes") if isinstance(token, Mapping) else None
+    return attributes if isinstance(attributes, Mapping) else {}
 
 
 def _resolve_numeric_owner(item: Declaration, row: protocol.Row) -> Declaration:

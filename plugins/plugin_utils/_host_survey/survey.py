@@ -122,6 +122,7 @@ class ObservedKey:
             options that it shares with the key in use.
         path: The key reference as the host knows it, without the key's number in its file.
         allows_everything: Whether its token lets it both sign and decrypt. This does not show that it has signed.
+        is_extractable: Whether its token may wrap it.
         has_hard_links: Whether its file has other hard links.
         installed: The validity of the certificate that its item names, if that file holds one for this key.
         kept_as: Why the host keeps it on purpose: ``successor``, ``predecessor``, ``export`` or None.
@@ -153,6 +154,7 @@ class ObservedKey:
     declared: Declaration = declarations.UNDECLARED
     path: str = ""
     allows_everything: bool = False
+    is_extractable: bool = False
     has_hard_links: bool = False
     installed: ObservedValidity | None = None
     kept_as: str | None = None

@@ -20,6 +20,8 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Any, cast
 
+from ansible.module_utils.parsing.convert_bool import boolean
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -124,6 +126,11 @@ class Declaration:
     def declines_archive(self) -> bool:
         """Whether the item turns archiving off."""
         return self.options.get("archive") in (False, "never")
+
+    @property
+    def allows_memory(self) -> bool:
+        """Whether the item turns ``through_memory`` on."""
+        return bool(boolean(str(self.options.get("through_memory")), strict=False))
 
     @property
     def is_archived(self) -> bool:

@@ -359,8 +359,10 @@ class DeclaredKey(TypedDict, total=False):
     extractable: Annotated[
         bool,
         Option(
-            "Allow the token to wrap a recovered key, so that it can be rotated or archived again.",
-            ["recovery_request", "key_recovery"],
+            "Allow the token to wrap a recovered key, to [archive it again](tokens.md#archive-and-recovery) or to "
+            "rotate it on SoftHSM2; or a new CA key, for [the vendor's "
+            "backup](../how-to/run-a-ca.md#back-up-a-key-on-an-hsm), if the policy allows that.",
+            ["private_key", "recovery_request", "key_recovery"],
             "tokens",
         ),
     ]

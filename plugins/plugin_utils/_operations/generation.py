@@ -76,6 +76,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations impor
     hsm_sharers,
     unarchived_keys,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import extractable_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
@@ -115,11 +116,13 @@ class _NamesakesFound(Exception):
 
 def generate(job: Generation) -> Outcome[protocol.Row]:
     """Have the host generate, keep, replace or remove its keys, and record the changes in the vault."""
+    items, warnings = extractable_keys.restrict(job.host.policy, job.items)
+    job = replace(job, items=items)
     try:
-        return _generate(job)
+        return _generate(job).add_warnings(warnings)
     except _NamesakesFound as found:
         placement = replace(job.placement, other_locations=[*job.placement.other_locations, *found.locations])
-    return _generate(replace(job, placement=placement, knows_namesakes=True))
+    return _generate(replace(job, placement=placement, knows_namesakes=True)).add_warnings(warnings)
 
 
 def _generate(job: Generation) -> Outcome[protocol.Row]:

@@ -144,8 +144,10 @@ def _evaluate_key_options(policy: Policy, item: private_key.KeyItem) -> list[Vio
 
 
 def _evaluate_token_options(policy: Policy, item: private_key.KeyItem) -> Iterable[Violation]:
-    """Yield the policy violations in the archiving and CSR options of a key that is generated on a PKCS#11 token."""
+    """Yield the policy violations in the options of a key that is generated on a PKCS#11 token."""
     usage = item["usage"]
+    if item.get("through_memory") and usage in _NONSIGNING:
+        yield from policy_evaluation.evaluate_through_memory(policy, usage)
     if item.get("archive") == "never":
         remedy = "set archive: required, or omit the option"
         for violation in policy_evaluation.evaluate_archive(policy, usage, archived=False):

@@ -82,6 +82,24 @@ def evaluate_protection(policy: Policy, usage: str | None, storage: str | None) 
     return (_build_violation(rule, usage, f"the key is stored {preposition} a {storage}", remedy),)
 
 
+def evaluate_extractable(policy: Policy, usage: str | None) -> Violations:
+    """Return a violation if the rule ``extractable`` forbids a key that its token may wrap."""
+    rule = policy.get_rules(usage).get("extractable")
+    if rule is None or rule.value != "never":
+        return ()
+    remedy = "remove extractable from its item, and rotate a key that is already extractable"
+    return (_build_violation(rule, usage, "the key is extractable", remedy, "set to"),)
+
+
+def evaluate_through_memory(policy: Policy, usage: str | None) -> Violations:
+    """Return a violation if the rule ``through_memory`` forbids a key that enters its token in plaintext."""
+    rule = policy.get_rules(usage).get("through_memory")
+    if rule is None or rule.value != "never":
+        return ()
+    remedy = "remove through_memory from its item, and generate new keys on a token that can wrap them"
+    return (_build_violation(rule, usage, "the key may pass through its host's memory", remedy, "set to"),)
+
+
 def evaluate_file(
     policy: Policy,
     usage: str | None,

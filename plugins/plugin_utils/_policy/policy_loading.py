@@ -41,6 +41,8 @@ _DEFAULT_SEVERITIES = {
     "algorithms": "high",
     "deprecated_algorithms": "low",
     "protection": "high",
+    "extractable": "high",
+    "through_memory": "high",
     "archive": "high",
     "minimum_threshold": "high",
     "maximum_mode": "high",

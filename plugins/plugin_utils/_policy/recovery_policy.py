@@ -15,7 +15,11 @@ from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import key_storage, policy_loading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
+    key_storage,
+    policy_evaluation,
+    policy_loading,
+)
 
 _REMEDY = "the recovery goes on. Afterwards, correct the file or replace the key with one that complies"
 
@@ -28,6 +32,7 @@ class Destination:
     usage: str
     location: str
     file: KeyFileFacts
+    through_memory: bool = False
 
 
 @dataclass(frozen=True)
@@ -56,7 +61,10 @@ def check_destinations(option: object, destinations: Iterable[Destination]) -> O
     rules: dict[str, list[str]] = {}
     for destination in destinations:
         name = destination.location or f"key {destination.key_id[:16]}..."
-        for violation in key_storage.evaluate(policy, destination.usage, destination.location, destination.file):
+        violated = key_storage.evaluate(policy, destination.usage, destination.location, destination.file)
+        if destination.through_memory:
+            violated += policy_evaluation.evaluate_through_memory(policy, destination.usage)
+        for violation in violated:
             warnings.append(f"{name} is recovered against the policy: {replace(violation, remedy=_REMEDY).message()}")
             violations.setdefault(destination.key_id, []).append(violation.describe())
             rules.setdefault(destination.key_id, []).append(violation.rule)

@@ -219,7 +219,8 @@ def _compare_with_policy(
         file = files.get(key_id, UNKNOWN_FILE)
         key_storage.check_reported(file)
         file = _complete_file_facts(file, item)
-        destinations.append(recovery_policy.Destination(key_id, revisions[-1].usage, item["key"], file))
+        through_memory = bool(item.get("through_memory"))
+        destinations.append(recovery_policy.Destination(key_id, revisions[-1].usage, item["key"], file, through_memory))
     outcome = recovery_policy.check_destinations(policy, destinations)
     return outcome.warnings, outcome.rules
 

@@ -159,9 +159,9 @@ def _warn_of_unextractable_keys(items: Iterable[protocol.KeyItem]) -> list[str]:
     for item in items:
         if KeyLocation.parse(item["key"] or "").capabilities.wraps_keys and not item["extractable"]:
             warnings.append(
-                f"{item['key']}: once recovered, the key {item['key_id'][:16]}... can be neither rotated nor archived "
-                "to a new group. To allow that, set extractable: true in its item before the recovery; this request "
-                "remains valid"
+                f"{item['key']}: once recovered, the key {item['key_id'][:16]}... cannot be archived to a new group, "
+                "nor rotated on a token that copies objects, such as SoftHSM2. To allow that, set extractable: true in "
+                "its item before the recovery; this request remains valid"
             )
     return warnings
 
@@ -181,7 +181,9 @@ def _compare_with_policy(
         key_id = item["key_id"]
         if key_id not in disk_keys:
             usage = records.list_valid(revisions[key_id])[-1].usage
-            destinations.append(recovery_policy.Destination(key_id, usage, item["key"] or "", UNKNOWN_FILE))
+            location = item["key"] or ""
+            through_memory = bool(item.get("through_memory"))
+            destinations.append(recovery_policy.Destination(key_id, usage, location, UNKNOWN_FILE, through_memory))
     outcome = recovery_policy.check_destinations(policy, destinations)
     return outcome.warnings, outcome.violations
 

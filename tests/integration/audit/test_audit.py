@@ -71,6 +71,8 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
         "KL048",
         "KL049",
         "KL050",
+        "KL051",
+        "KL052",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []

@@ -97,7 +97,7 @@ class DestinationTokens:
             post_quantum.refuse_on_token(source.facts.algorithm, "keys")
             importing.check_algorithm(source.facts.algorithm)
             self._require_unused_label_and_id(spec, source, token)
-            if token.can_copy_objects and source.usage in usages.SIGNING:  # a smart card is not probed (probe.py)
+            if token.capabilities.has_session_keys and source.usage in usages.SIGNING:  # the probe needs them
                 self._require_safe_token(spec, token)
             return {"action": "created"}
 
@@ -111,7 +111,7 @@ class DestinationTokens:
         token_key_match.prove_match(key)
 
         if source.usage:
-            faults = templates.find_faults(key.attributes, source.usage, bool(spec.item["extractable"]))
+            faults = templates.find_faults(key.attributes, source.usage, _is_extractable(spec, source))
             if faults:
                 reasons = "; ".join(faults)
                 raise KeyExists(
@@ -194,7 +194,7 @@ class DestinationTokens:
                 public_key=key.facts.public_key,
                 label=_choose_label(spec, source),
                 object_id=object_id,
-                extractable=bool(spec.item["extractable"]) and source.usage in usages.NONSIGNING,
+                extractable=_is_extractable(spec, source),
             )
             private_key = key_file.to_cryptography(key)
             imported = importing.write(token.session, importing.KeyToImport(new_key, private_key, source.certificate))
@@ -209,6 +209,11 @@ class DestinationTokens:
         if token is None:
             raise AssertionError("a missing token is an error where keys are brought in")
         return token
+
+
+def _is_extractable(spec: ExportSpec, source: SourceKey) -> bool:
+    """Return whether the token may wrap the imported key. That never applies to a signing key, not even a CA's."""
+    return bool(spec.item["extractable"]) and source.usage in usages.NONSIGNING
 
 
 def _choose_label(spec: ExportSpec, source: SourceKey) -> str:

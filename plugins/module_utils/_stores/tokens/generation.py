@@ -67,6 +67,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens im
     generation_checks,
     generation_options,
     shared_csrs,
+    vendor_backup,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import (
     get_options,
@@ -288,8 +289,11 @@ class TokenStorage(GeneratingStore):
         if token is None:
             return
 
+        if decision.action in ("keep", "adjust"):
+            self.warnings += vendor_backup.warn_if_unextractable(spec, decision.existing)
         if decision.action not in ("create", "replace"):
             return
+        self.warnings += vendor_backup.warn_of_new_key(token, spec)
         with key_in_errors(spec.key):
             key_pairs.check_token_can_generate(token.token, spec.new_algorithm)
             generation_checks.check_label_and_id(token, get_options(spec).uri)
@@ -358,6 +362,7 @@ class TokenStorage(GeneratingStore):
         for decision in decisions:
             if decision.action in ("keep", "adjust") and get_options(decision.spec).is_shared:
                 self._share_stored_csr(decision)
+            self.warnings += vendor_backup.warn_if_unextractable(decision.spec, generated.get(decision))
             outcome = self._apply_to_existing_key(decision)  # 8
             applied.append((outcome, self._find_resulting_key(decision, generated.get(decision))))
         return applied
@@ -399,12 +404,13 @@ class TokenStorage(GeneratingStore):
         spec = decision.spec
         options = get_options(spec)
         token = self._get_open_token(spec)
+        is_archivable = spec.usage in NONSIGNING and options.archive != "never" and token.capabilities.can_wrap
         new_key = NewKey(
             algorithm=spec.new_algorithm,
             usage=spec.usage,
             label=cast(str, options.uri.label),  # a new key without a label was refused
             object_id=options.uri.object_id,
-            extractable=spec.usage in NONSIGNING and options.archive != "never" and token.can_copy_objects,
+            extractable=options.allows_backup or is_archivable,
             unwraps=options.unwrap,
             accepted=options.accept_findings,
             sealed=options.sealed,

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken, key_in_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import vendor_backup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import (
     get_options,
     get_pair,
@@ -44,7 +45,9 @@ def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken
 
     # In both requirements, None accepts either value.
     extractable = None
-    if options.archive == "never":
+    if options.allows_backup:
+        extractable = True
+    elif options.archive == "never":
         extractable = False
     elif options.archive == "required" and not is_archived:  # a recovered key is not extractable
         extractable = True
@@ -61,7 +64,9 @@ def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken
         attributes = {**attributes, "decrypt": False}
 
     faults = templates.find_faults(attributes, spec.usage, extractable, unwraps, options.sealed)
-    if extractable and attributes.get("extractable") is False:
+    if spec.usage == "certificate_signing" and attributes.get("extractable") and not options.allows_backup:
+        faults.append(f"an extractable CA key needs {vendor_backup.SETTINGS}")
+    if spec.usage in NONSIGNING and extractable and attributes.get("extractable") is False:
         faults.append(
             "so it cannot be archived from there, and this host has no archive receipt for it. If the vault has it, "
             "give archive: possible; if not, replacing this key loses the data encrypted to it"

@@ -29,6 +29,7 @@ class TokenSpec:
         unwrap: The key may also unwrap keys into the token.
         request: The options for the CSR of a nonsigning key.
         accept_findings: The security checks that the token may fail.
+        allows_backup: It is a CA's key that is to be extractable (vendor_backup.py).
         sealed: The key's attributes cannot be modified. A successor that signs is sealed only when it is activated.
         is_shared: Other hosts use the same token, and need the key's CSR too.
         certificate_on_token: The key's certificate must be on the token.
@@ -44,6 +45,7 @@ class TokenSpec:
     sealed: bool = True
     is_shared: bool = False
     certificate_on_token: bool = False
+    allows_backup: bool = False
     through_memory: bool = False
 
 
@@ -105,8 +107,19 @@ def read(item: KeyItem, uri: TokenUri) -> TokenSpec:
 
     pin = session.choose_pin(item.get("pin"), uri)
     is_shared = bool(item.get("shared_hsm"))
+    allows_backup = bool(item.get("extractable")) and usage == "certificate_signing"
     return TokenSpec(
-        uri, pin, archive, unwrap, csr_options, accepted, sealed, is_shared, certificate_on_token, through_memory
+        uri,
+        pin,
+        archive,
+        unwrap,
+        csr_options,
+        accepted,
+        sealed,
+        is_shared,
+        certificate_on_token,
+        allows_backup,
+        through_memory,
     )
 
 

@@ -73,7 +73,12 @@ def agent(name: str, days: int = 365) -> RecordedAgent:
 
 
 def archive(
-    vault: MemoryVault, key: object, agents: tuple[RecordedAgent, ...] = (), threshold: int = 2, parts: bool = True
+    vault: MemoryVault,
+    key: object,
+    agents: tuple[RecordedAgent, ...] = (),
+    threshold: int = 2,
+    parts: bool = True,
+    place: str = "/k",
 ) -> dict:
     """Archive a key as far as the audit looks; returns its receipt."""
     agents = agents or _AGENTS
@@ -86,7 +91,7 @@ def archive(
         algorithm="ec-p256",
         public_key=made.spki(key),
         host="web1",
-        place="/k",
+        place=place,
         created="2026-11-01T00:00:00Z",
         sealed_key=sealed,
         groups=(RecordedGroup("admins", threshold, "3" * 32, agents),),

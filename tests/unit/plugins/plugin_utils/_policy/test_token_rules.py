@@ -1,0 +1,56 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The rules ``extractable`` and ``through_memory``."""
+
+from __future__ import annotations
+
+import pytest
+from guarded.bench import read_messages
+from hsm.token_site import TokenSite, get_key_id
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
+
+NO_MEMORY = {"all_usages": {"through_memory": "never"}}
+RULE = "all_usages.through_memory"
+
+
+@pytest.mark.parametrize("usage", [None, "signature", "authentication", "key_transport", "key_agreement"])
+@pytest.mark.parametrize("rule", ["allowed", {"value": "allowed"}])
+def test_only_the_section_for_cas_can_allow_extractable_keys(usage, rule):
+    rules = {"extractable": rule}
+    with pytest.raises(PolicyError, match=r"below usages\.certificate_signing"):
+        policy_loading.load_policy({"usages": {usage: rules}} if usage else {"all_usages": rules})
+
+
+@pytest.mark.parametrize("profile", policy_loading.PROFILES)
+def test_no_profile_allows_extractable_keys(profile):
+    assert "extractable" not in policy_loading.load_policy(profile).get_rules("certificate_signing")
+
+
+def test_forbidden_memory_stops_generation(tmp_path):
+    site = TokenSite(tmp_path, through_memory=True)
+    refused = site.run("provisioned_keys", {"keys": [site.item], "policy": NO_MEMORY, **site.archiving})
+    assert refused["error_class"] == "PolicyRefused" and RULE in refused["msg"]
+    assert site.list_objects("privkey", "ID") == []
+
+
+@pytest.mark.system
+def test_forbidden_memory_stops_rotation_but_not_recovery(tmp_path):
+    site = TokenSite(tmp_path, through_memory=True)
+    key_id = get_key_id(site.provision(policy={"all_usages": {"protection": ["token"]}}))
+    options = {"keys": [site.item], "issuer": site.issuer, "key_ids": [key_id], **site.archiving}
+    assert RULE in read_messages(site.run("rotated_keys", {**options, "policy": NO_MEMORY}))
+    assert len(site.list_objects("privkey", "ID")) == 1
+
+    site.token.remove("mail", "ops")
+    keys = [site.token.key("mail", key_id=key_id, through_memory=True)]
+    options = {"key_owner": "owner", "reason": "lost", **site.scene.requester(site.host)}
+    request = site.succeed("recovery_request", keys=keys, policy=NO_MEMORY, **options)
+    assert RULE in read_messages(request)
+    for agent in site.scene.agents:
+        agent.approve(site.vault_path, request["request_id"], "owner")
+    recovered = site.succeed("key_recovery", request_id=request["request_id"], keys=keys, policy=NO_MEMORY)
+    assert recovered["changed"] and RULE in read_messages(recovered)
