@@ -16,6 +16,7 @@ description:
   - With O(tokens[].probe) it tests whether a token enforces the attributes of its keys. A signing key must not decrypt,
     its usage must not change, not even in a copy, and a key that must not leave the token must stay there. The test
     uses session objects and leaves nothing on the token.
+  - With O(tokens[].rehearse) it tests which operations of this collection work on a token, and with which options.
   - Set environment variables that the library needs, such as E(SOFTHSM2_CONF), with the task keyword C(environment).
     For the NSS softokn, E(NSS_LIB_PARAMS) specifies the location of the database.
 options:
@@ -45,6 +46,17 @@ options:
           Whether to test what the token enforces. The test generates RSA keys on the token, which takes a few seconds.
         type: bool
         default: false
+      rehearse:
+        description:
+          - Whether to rehearse generation, a CSR, rotation, archiving and recovery with test keys. This needs the PIN
+            and room for four key pairs, but no vault, agents or CA. It can take several minutes on a slow device.
+          - The test keys are destroyed, also after a failure. After an interruption, the next rehearsal with the same
+            O(state_dir) destroys them.
+          - Nothing is rehearsed in check mode, in an audit, or on a smart card where a test key could overwrite
+            another key.
+        type: bool
+        default: false
+        version_added: 1.3.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -72,6 +84,13 @@ EXAMPLES = r"""
         probe: true
   register: probed
   failed_when: probed is failed or (probed.results[0].tokens[0].probe | selectattr('outcome', 'eq', 'fails'))
+
+- name: Find out which operations work on a device
+  keyops.lifecycle.hsm_info:
+    tokens:
+      - uri: pkcs11:token=ops?module-path=/usr/lib/softhsm/libsofthsm2.so&pin-source=file:/etc/keyops/pin
+        rehearse: true
+  register: rehearsed
 """
 
 RETURN = r"""
@@ -199,6 +218,42 @@ results:
               description: What the token did.
               type: str
               returned: always
+        rehearsal:
+          description: One item per kind of test key and operation. Empty without O(tokens[].rehearse) or in check mode.
+          type: list
+          elements: dict
+          returned: always
+          version_added: 1.3.0
+          contains:
+            operation:
+              description: V(generation), V(csr) or V(rotation); for a nonsigning key also V(archiving) or V(recovery).
+              type: str
+              returned: always
+            usage:
+              description: V(signature), which stands for all signing usages, V(key_transport) or V(key_agreement).
+              type: str
+              returned: always
+            algorithm:
+              description: The algorithm of the test key.
+              type: str
+              returned: always
+              sample: ec-p256
+            outcome:
+              description: >-
+                V(works), V(works_with) if it needs options, V(not_possible), or V(not_tested) where a test key could
+                overwrite another key.
+              type: str
+              returned: always
+            options:
+              description: The options that a key's item needs. Empty unless the outcome is V(works_with).
+              type: dict
+              returned: always
+              sample: {through_memory: true}
+            detail:
+              description: The outcome in words, with the options or the reason.
+              type: str
+              returned: always
+              sample: "works with through_memory: true"
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -219,6 +274,7 @@ ARGUMENT_SPEC = {
         "options": {
             **_options.TOKEN,
             "probe": {"type": "bool", "default": False},
+            "rehearse": {"type": "bool", "default": False},
         },
     },
 }

@@ -53,7 +53,7 @@ HOST_LAYERS = [
     ["_inspection"],
     ["_stores"],
     ["_inspection.proposals"],
-    ["_data_recovery"],
+    ["_data_recovery", "_rehearsal"],
     ["_vault_match", "_module"],
     ["_tasks"],
 ]

@@ -74,6 +74,7 @@ SAFE = {
     "module_utils/_data/extracted_files.py": {"_remove_abandoned": TEMPORARY, "create_temporary_directory": TEMPORARY},
     "module_utils/_fs/draft_files.py": {"Draft.close": TEMPORARY, "Draft.rename": PRIMITIVE},
     "module_utils/_disks/relayed_keys.py": {"generate": STATE, "delete_one_time_key": STATE},
+    "module_utils/_rehearsal/workspace.py": {"Workspace.remove": STATE, "Workspace._destroy_objects": FRAGMENT},
     "module_utils/_exports.py": {"write": STATE},
     "module_utils/_fs/safe_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
     "module_utils/_tasks/csr.py": {"_write_csrs": NO_KEY},

@@ -21,13 +21,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import ob
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 
 
+def build_token_prefix(token: TokenFacts) -> str:
+    """Return the 20 hex digits with which the names of a token's notes begin."""
+    return hashlib.sha256(f"{token.serial} {token.label}".encode()).hexdigest()[:20]
+
+
 class LeftoverNotes:
     """One token's notes in ``<state directory>/leftovers/``. The caller holds the lock of the token's library."""
 
     def __init__(self, state_dir: str, token: TokenFacts) -> None:
         """Select a token's notes; nothing is created yet."""
         self._directory = os.path.join(state_dir, "leftovers")
-        self._prefix = hashlib.sha256(f"{token.serial} {token.label}".encode()).hexdigest()[:20]
+        self._prefix = build_token_prefix(token)
 
     @contextlib.contextmanager
     def reserve_label(self, stem: str, reason: Reason) -> Iterator[str]:

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Sequence
-from typing import TypedDict, cast
+from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_info import TokenFactsRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
 #: The parts of a PKCS#11 URI that select a token.
@@ -26,18 +28,12 @@ class TokenItem(TypedDict):
     pin: str | None
 
 
-class _ProbeOption(TypedDict, total=False):
-    """The member that only the items of hsm_info have."""
-
-    probe: bool
-
-
 def read_token(item: TokenItem) -> tuple[TokenUri, str | None]:
     """Return the parsed PKCS#11 URI and the PIN of an item of the option ``tokens``.
 
     Raises:
         KeyopsError: The URI has no library or refers to an object. Or the PIN is given twice, is not tied to a specific
-            token, or is missing although the option ``probe`` asks for security tests of the token.
+            token, or is missing although the option ``probe`` or ``rehearse`` asks for tests of the token.
     """
     parsed = uri.parse(item["uri"])
     if parsed.module_path is None:
@@ -50,11 +46,28 @@ def read_token(item: TokenItem) -> tuple[TokenUri, str | None]:
     pin = item["pin"]
     if parsed.pin_file:
         pin = session.read_pin_file(parsed.pin_file)
-    if cast(_ProbeOption, item).get("probe") and pin is None:
-        raise OptionError("probe: it needs the user PIN; give pin, or a pin-source in the URI")
+    for option in ("probe", "rehearse"):  # Only the items of hsm_info have these.
+        if item.get(option) and pin is None:
+            raise OptionError(f"{option}: it needs the user PIN; give pin, or a pin-source in the URI")
     if pin is not None and not any(getattr(parsed, part) for part in TOKEN_PARTS):
         raise OptionError("pin: it applies to a single token; name that token in the URI by token= or serial=")
     return parsed, pin
+
+
+def build_token_facts_row(facts: TokenFacts) -> TokenFactsRow:
+    """Return a token's public information in the form in which the modules report it."""
+    return {
+        "slot_id": facts.slot_id,
+        "slot_description": facts.slot_description,
+        "label": facts.label,
+        "manufacturer": facts.manufacturer,
+        "model": facts.model,
+        "serial": facts.serial,
+        "initialized": facts.initialized,
+        "hardware_version": facts.hardware_version,
+        "firmware_version": facts.firmware_version,
+        "flags": list(facts.flags),
+    }
 
 
 @contextlib.contextmanager

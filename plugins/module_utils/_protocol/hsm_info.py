@@ -17,6 +17,7 @@ class TokenItem(TypedDict):
     uri: str
     pin: str | None
     probe: bool
+    rehearse: bool
 
 
 class Options(StateDirOptions):
@@ -59,12 +60,31 @@ class ProbeRow(TypedDict):
     detail: str
 
 
+class NeededOptions(TypedDict, total=False):
+    """The options that a key's item needs for an operation."""
+
+    accept_findings: list[str]
+    through_memory: bool
+
+
+class RehearsalRow(TypedDict):
+    """The result of one operation with one kind of test key."""
+
+    operation: str
+    usage: str
+    algorithm: str
+    outcome: str
+    options: NeededOptions
+    detail: str
+
+
 class TokenRow(TokenFactsRow):
     """A token and its contents."""
 
     mechanisms: list[str]
     objects: list[ObjectRow]
     probe: list[ProbeRow]
+    rehearsal: list[RehearsalRow]
 
 
 class Row(TypedDict):

@@ -3,8 +3,8 @@
 
 """Inspect PKCS#11 tokens: libraries, slots, mechanisms, objects, and the attributes that a token really enforces.
 
-Nothing is left on a token: keys are generated only for a requested probe, and then destroyed. The module logs in only
-if a PIN is given, and only to the one token that the URI names.
+Nothing is left on a token: keys are generated only for a requested probe or rehearsal, and then destroyed. The module
+logs in only if a PIN is given, and only to the one token that the URI names.
 
 A login holds the library's lock, as in every other module. Otherwise concurrent runs would each try a wrong PIN before
 any of them sees that the token has counted it.
@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.lefto
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import (
     TOKEN_PARTS,
+    build_token_facts_row,
     lock_for_logins,
     read_token,
 )
@@ -50,9 +51,26 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     logins = [(item["uri"], item["pin"]) for item in task.params["tokens"]]
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     notes_dir = None if task.check_mode else state_dir
+    warnings: list[str] = []
     with lock_for_logins(logins, state_dir, task.check_mode):
         rows = [_inspect_item(item, token_uri, pin, notes_dir) for item, token_uri, pin in requested]
-    return FlowResult(False, rows)
+        for (item, token_uri, pin), row in zip(requested, rows):
+            if item.get("rehearse") and task.check_mode:
+                warnings.append(f"{item['uri']}: the rehearsal is skipped in check mode, because it generates keys")
+            elif item.get("rehearse"):
+                row["tokens"][0]["rehearsal"] = _rehearse(token_uri, str(pin), state_dir, warnings)
+    return FlowResult(False, rows, warnings=warnings)
+
+
+def _rehearse(token_uri: TokenUri, pin: str, state_dir: str, warnings: list[str]) -> list[protocol.RehearsalRow]:
+    """Take test keys through their lifecycle on the one token that a URI names."""
+    # Not at the top: an audit needs none of the stores.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal import report, workspace
+
+    path = str(token_uri.module_path)
+    parts = {part: getattr(token_uri, part) for part in TOKEN_PARTS}
+    facts, _token = libraries.find(libraries.load(path), parts)
+    return report.rehearse(workspace.Workspace(path, facts, pin, state_dir), warnings)
 
 
 def _inspect_item(
@@ -84,6 +102,7 @@ def _inspect_token(
         "mechanisms": _list_mechanisms(token),
         "objects": [],
         "probe": [],
+        "rehearsal": [],
     }
     if not facts.initialized:
         return row
@@ -104,22 +123,6 @@ def _reserve_test_label(facts: TokenFacts, notes_dir: str | None) -> AbstractCon
     if notes_dir is None:
         return nullcontext(objects.UNFINISHED)
     return LeftoverNotes(notes_dir, facts).reserve_label(objects.UNFINISHED, Reason.NEVER_USED)
-
-
-def build_token_facts_row(facts: TokenFacts) -> protocol.TokenFactsRow:
-    """Return a token's public information in the form in which the modules report it."""
-    return {
-        "slot_id": facts.slot_id,
-        "slot_description": facts.slot_description,
-        "label": facts.label,
-        "manufacturer": facts.manufacturer,
-        "model": facts.model,
-        "serial": facts.serial,
-        "initialized": facts.initialized,
-        "hardware_version": facts.hardware_version,
-        "firmware_version": facts.firmware_version,
-        "flags": list(facts.flags),
-    }
 
 
 def _list_mechanisms(token: Any) -> list[str]:

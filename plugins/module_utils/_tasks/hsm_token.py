@@ -35,10 +35,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import build_token_facts_row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_token as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import token_contents
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.hsm_info import build_token_facts_row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, objects, session, uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts

@@ -25,7 +25,7 @@ def drop_other_options(options: Mapping[str, Any]) -> dict[str, Any]:
     """
     reduced = dict(options)
     if "tokens" in options:
-        reduced["tokens"] = _drop_members(options["tokens"], {"probe"})
+        reduced["tokens"] = _drop_members(options["tokens"], {"probe", "rehearse"})
     search = options.get("search")
     if isinstance(search, Mapping) and "near_keys" in search:
         unused = key_schema.OPTIONS.keys() - NearKeyItem.__annotations__.keys()

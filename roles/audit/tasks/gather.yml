@@ -20,7 +20,7 @@
 
 - name: Inspect the host's tokens
   keyops.lifecycle.hsm_info:
-    tokens: "{{ keyops_audit_tokens }}"
+    tokens: "{{ keyops_audit_tokens | map('combine', {'rehearse': false}) | list }}"
   register: __keyops_audit_probed
   when: keyops_audit_tokens | length > 0
   ignore_unreachable: true
