@@ -181,6 +181,12 @@ environments:
 fleet-tree:
 	@KEYOPS_VENV=$(build)/no-venv $(run) $(needs) $@ $(fleet) -- tests/fleet/build-tree
 
+# A test unpacks the library that it needs itself, so `make test-system` never asks Debian sid for Nitrokey's.
+.PHONY: vendor-libraries
+vendor-libraries: ## Unpack the PKCS11 libraries of YubiHSM and NetHSM in .build/vendors/ anew, and print their paths
+	@rm -rf $(build)/vendors
+	@for name in yubihsm nethsm; do tests/tools/vendor-library $$name; done
+
 .PHONY: components
 components: machine
 	@$(MAKE) -j 2 environments fleet-tree

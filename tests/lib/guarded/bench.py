@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from agents import lost_quorum
-from hsm import token_scene
+from hsm import token_scene, tokens
 from issuers import authorities
 from luks import luks_images
 from plays import story
@@ -67,6 +67,7 @@ class Bench:
         self.volume = self.host.folder / "data.img"
         self.vault_path = self.firm.path
         self.token: token_scene.Host | None = None
+        self.device: tokens.Store | None = None
 
     @property
     def issuer(self) -> dict:
@@ -97,6 +98,9 @@ class Bench:
         site = runs.Site(self.directory / "inventory.yml", {}, {"mail1": own})
         if self.token:
             site.token_environments["mail1"] = self.token.store.environment
+        if self.device:
+            site.token_environments["mail1"] = self.device.environment
+            site.token_libraries = frozenset([self.device.library])
         task_variables = Variables({**own, "hostvars": _HostVariables(site.hosts)})
         call = modules.Call(site, f"keyops.lifecycle.{action}", options, task_variables, {}, False, None)
         return modules.run(call)

@@ -9,6 +9,7 @@
 
 Each host is a ``TokenHost`` with an initialized, empty token. A play needs ``host.store.environment``. To use the
 library in the test's own process, enter ``in_process.fresh_library(host.store.library, host.store.environment)``.
+The libraries of NetHSM and TPM may start threads, so a process that has used one must not fork to use it again.
 """
 
 from __future__ import annotations

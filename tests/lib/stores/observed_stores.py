@@ -13,6 +13,7 @@ from pathlib import Path
 
 from cryptography.hazmat.primitives import serialization
 from guarded.bench import Bench
+from hsm import tokens
 from simulation import age_format
 
 from stores import toy_store
@@ -35,10 +36,12 @@ class Files:
 
     Attributes:
         item: The options that name a key in the store.
+        libraries: The PKCS#11 libraries whose writes are durable steps.
     """
 
     has_certificates = True
     algorithm = "ec-p256"
+    libraries: tuple[str, ...] = ()
 
     def __init__(self, bench: Bench) -> None:
         self.bench = bench
@@ -55,6 +58,19 @@ class Files:
     def locate(self, key_id: str) -> dict:
         """Return the options that name the destination of a recovered key."""
         return self.item
+
+    def run(self, action: str, **options: object) -> dict:
+        """Run a task that must succeed."""
+        return self.bench.succeed(action, **options)
+
+    def check_companions(self) -> None:
+        """Check what the store keeps beside its private keys."""
+
+    def save(self) -> None:
+        """Remember what the store keeps outside the bench's directory."""
+
+    def restore(self) -> None:
+        """Return that to its state at the last ``save``."""
 
 
 class AgeIdentities(Files):
@@ -82,6 +98,8 @@ class AgeIdentities(Files):
 
 
 class Tokens(Files):
+    libraries = (tokens.SOFTHSM,)
+
     def __init__(self, bench: Bench) -> None:
         super().__init__(bench)
         bench.use_token()

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import functools
 import itertools
 import shutil
 from collections.abc import Callable
@@ -16,9 +17,10 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from faults import durable_steps
 from guarded.bench import Bench
-from hsm import tokens
+from hsm import devices
 from plays import story
 from stores import toy_store
+from stores.observed_devices import Devices
 from stores.observed_stores import ID_DIGITS, AgeIdentities, Files, Tokens, Toys
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -40,6 +42,19 @@ STRIDES = [
     pytest.param(1, id="all kills", marks=pytest.mark.full),
 ]
 
+THROUGH_MEMORY = {"through_memory": True}
+#: What each device can do, with the options that it needs.
+DEVICE_CASES = [
+    pytest.param(devices.yubihsm, "authentication", "ec-p256", {}, id="yubihsm-ec-signing"),
+    pytest.param(devices.yubihsm, "authentication", "rsa-2048", {}, id="yubihsm-rsa-signing"),
+    pytest.param(devices.yubihsm, "key_agreement", "ec-p256", THROUGH_MEMORY, id="yubihsm-ec-decryption"),
+    pytest.param(devices.yubihsm, "key_transport", "rsa-2048", THROUGH_MEMORY, id="yubihsm-rsa-decryption"),
+    pytest.param(devices.nethsm, "authentication", "ec-p256", {}, id="nethsm-ec-signing"),
+    pytest.param(devices.nethsm, "authentication", "rsa-2048", {}, id="nethsm-rsa-signing"),
+    pytest.param(devices.nethsm, "key_transport", "rsa-2048", THROUGH_MEMORY, id="nethsm-rsa-decryption"),
+    pytest.param(devices.tpm, "authentication", "ec-p256", {}, id="tpm-ec-signing"),
+]
+
 
 class Lifecycle:
     """One key in one store. Each stage runs a task from the same state again and again, killed at another step."""
@@ -48,13 +63,20 @@ class Lifecycle:
         self.store = store
         self.bench = store.bench
         self.stride = stride
-        self.decrypts = usage == "key_agreement"
+        self.decrypts = usage in ("key_agreement", "key_transport")
         self.item = {**store.item, "usage": usage, "algorithm": store.algorithm}
         if store.has_certificates:
             purpose = "emailProtection" if self.decrypts else "serverAuth"
             request = {"path": str(self.bench.csr), "subject": "CN=mail", "extended_key_usage": [purpose]}
             self.item.update(request=request, certificate=str(self.bench.certificate), issuer=self.bench.issuer)
         self.options = {"keys": [self.item], **self.bench.archiving}
+
+    def complete(self) -> None:
+        """Go through all stages."""
+        key_id = self.rotate(self.generate())
+        self.remove(key_id)
+        if self.decrypts:
+            self.recover(key_id)
 
     def generate(self) -> str:
         """Generate, archive and certify the key, and return its ID."""
@@ -103,6 +125,7 @@ class Lifecycle:
         def check_done() -> None:
             assert not self.store.list_in_use()
             assert self.store.list_all() == (set() if "format" in self.item else others)
+            self.store.check_companions()
 
         options = {**self.options, "keys": [{**self.item, "state": "absent"}]}
         self._run("provisioned_keys", options, check_killed, check_done)
@@ -112,7 +135,7 @@ class Lifecycle:
         firm = self.bench.firm
         keys = [{"key_id": key_id, **self.store.locate(key_id)}]
         requester = firm.scene.requester(self.bench.host)
-        asked = self.bench.succeed("recovery_request", keys=keys, key_owner="owner", reason="a test", **requester)
+        asked = self.store.run("recovery_request", keys=keys, key_owner="owner", reason="a test", **requester)
         for name in ("anna", "ben"):
             firm.people[name].approve(firm.path, asked["request_id"], "owner")
 
@@ -125,29 +148,28 @@ class Lifecycle:
         self._run("key_recovery", {"request_id": asked["request_id"], "keys": keys}, check_killed, check_done)
 
     def _run(self, action: str, options: dict, check_killed: Callable, check_done: Callable) -> None:
-        def run_task() -> dict:
-            return self.bench.succeed(action, **options)
-
         if self.stride:
-            self._kill_and_repeat(run_task, check_killed, check_done)
-        assert run_task()["changed"]
+            self._kill_and_repeat(action, options, check_killed, check_done)
+        assert self.store.run(action, **options)["changed"]
         check_done()
-        assert not run_task()["changed"]
+        assert not self.store.run(action, **options)["changed"]
 
-    def _kill_and_repeat(self, run_task: Callable, check_killed: Callable, check_done: Callable) -> None:
+    def _kill_and_repeat(self, action: str, options: dict, check_killed: Callable, check_done: Callable) -> None:
         """Try the kill points, and leave the bench as it was."""
         directory = self.bench.directory
         saved = shutil.copytree(directory, directory.with_name(f"{directory.name}-saved"), symlinks=True)
-        libraries = [tokens.SOFTHSM] if self.bench.token else []
+        self.store.save()
+        run_task = functools.partial(self.bench.succeed, action, **options)
         for number in itertools.count(1, self.stride):
-            was_killed = durable_steps.run_until_step(run_task, number, libraries=libraries).was_killed
+            was_killed = durable_steps.run_until_step(run_task, number, libraries=self.store.libraries).was_killed
             if was_killed:
                 print(f"killed after step {number}")
                 check_killed()
-                run_task()
+                self.store.run(action, **options)
                 check_done()
             shutil.rmtree(directory)
             shutil.copytree(saved, directory, symlinks=True)
+            self.store.restore()
             if not was_killed:
                 break
         assert number > 1
@@ -158,6 +180,7 @@ class Lifecycle:
         assert (key_id in self._list_archived()) == self.decrypts
         if self.store.has_certificates:
             assert self._read_certified_id().startswith(key_id)
+        self.store.check_companions()
 
     def _list_archived(self) -> set[str]:
         if not self.bench.vault_path.exists():
@@ -185,18 +208,28 @@ def _people(tmp_path_factory):
     return {name: story.make_agent(directory, name, "EC:P-256", wrapping="RSA:2048") for name in names}
 
 
-@pytest.mark.parametrize("stride", STRIDES)
-@pytest.mark.parametrize(("kind", "usage"), CASES)
-def test_the_lifecycle(tmp_path: Path, monkeypatch, people, kind, usage, stride):
+@pytest.fixture(name="bench")
+def _bench(tmp_path: Path, monkeypatch, people):
     directory = tmp_path / "bench"
     directory.mkdir(mode=0o700)
     monkeypatch.setenv("XDG_STATE_HOME", str(directory / "controller-state"))
+    return Bench(directory, people)
+
+
+@pytest.mark.parametrize("stride", STRIDES)
+@pytest.mark.parametrize(("kind", "usage"), CASES)
+def test_the_lifecycle(bench, kind, usage, stride):
     with toy_store.registered():
-        lifecycle = Lifecycle(kind(Bench(directory, people)), usage, stride)
-        key_id = lifecycle.rotate(lifecycle.generate())
-        lifecycle.remove(key_id)
-        if lifecycle.decrypts:
-            lifecycle.recover(key_id)
+        Lifecycle(kind(bench), usage, stride).complete()
+
+
+@pytest.mark.system
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("stride", [None, 1], ids=["no kill", "all kills"])
+@pytest.mark.parametrize(("start_device", "usage", "algorithm", "options"), DEVICE_CASES)
+def test_the_lifecycle_on_a_device(bench, tmp_path, start_device, usage, algorithm, options, stride):
+    with start_device(tmp_path / "device") as host:
+        Lifecycle(Devices(bench, host, algorithm, options), usage, stride).complete()
 
 
 def test_one_class_can_implement_every_protocol():

@@ -49,7 +49,7 @@ class Site:
         unreachable: The names of the hosts that do not answer.
         before_call: Called before a module starts on a host.
         token_environments: By the name of each host that has a token, the variables with which SoftHSM finds it.
-        token_libraries: The paths under which the hosts load SoftHSM.
+        token_libraries: The paths under which the hosts load SoftHSM, or another library.
     """
 
     inventory: Path

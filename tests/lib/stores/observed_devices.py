@@ -1,0 +1,111 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A YubiHSM, a NetHSM or a TPM as the key store of a bench, read without the collection's code."""
+
+from __future__ import annotations
+
+import hashlib
+import importlib
+import shutil
+import sys
+
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
+from faults import durable_steps
+from guarded.bench import Bench
+from hsm.devices import DeviceHost
+from hsm.token_host import TokenHost
+
+from stores.observed_stores import ID_DIGITS, Files
+
+_LIST_PROGRAM = """
+import json, sys
+import pkcs11
+from pkcs11 import Attribute, KeyType, ObjectClass
+from pkcs11.util import ec, rsa
+
+def read_value(item, kind):
+    if kind == "CERTIFICATE":
+        return item[Attribute.VALUE]
+    is_rsa = item[Attribute.KEY_TYPE] == KeyType.RSA
+    return rsa.encode_rsa_public_key(item) if is_rsa else ec.encode_ec_public_key(item)
+
+asked = json.load(sys.stdin)
+with pkcs11.lib(asked["library"]).get_token(token_label=asked["token"]).open(user_pin=asked["pin"]) as session:
+    items = list(session.get_objects({Attribute.CLASS: ObjectClass[asked["kind"]]}))
+    print(json.dumps({"objects": [(item[Attribute.LABEL], read_value(item, asked["kind"]).hex()) for item in items]}))
+"""
+
+
+def _identify(public_key) -> str:
+    encoding = (serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+    return hashlib.sha256(public_key.public_bytes(*encoding)).hexdigest()[:ID_DIGITS]
+
+
+class Devices(Files):
+    """The key ``mail`` and its certificate on a device, whose own files are outside the bench's directory."""
+
+    def __init__(self, bench: Bench, host: TokenHost, algorithm: str, options: dict) -> None:
+        super().__init__(bench)
+        bench.device = host.store
+        self.host = host
+        self.algorithm = algorithm
+        self.libraries = (host.store.library,)
+        self._destination = {"key": host.uri("mail"), "pin": host.pin, **options}
+        self.item = {**self._destination, "certificate_on_token": True}
+
+    def run(self, action: str, **options: object) -> dict:
+        """Run the task in a fork. The libraries start threads, after which this process could not be forked safely."""
+
+        def work() -> tuple[dict, list[str]]:
+            result = self.bench.succeed(action, **options)
+            return result, [name for name in sys.modules if name.startswith("ansible_collections.keyops.")]
+
+        result, imported = durable_steps.run_until_step(work, number=0, writes=()).value
+        for name in imported:  # for the next fork
+            importlib.import_module(name)
+        return result
+
+    def list_in_use(self) -> list[str]:
+        return [key_id for label, key_id in self._list_keys("PRIVATE_KEY") if label == "mail"]
+
+    def list_all(self) -> set[str]:
+        if isinstance(self.host, DeviceHost):
+            return {key.key_id[:ID_DIGITS] for key in self.host.list_objects("key")}
+        return {key_id for _label, key_id in self._list_keys("PRIVATE_KEY")}
+
+    def locate(self, key_id: str) -> dict:
+        return self._destination
+
+    def check_companions(self) -> None:
+        """Check that each private key has one public key and certificate under its label, and no other is left."""
+        keys = self._list_keys("PRIVATE_KEY")
+        assert self._list_keys("PUBLIC_KEY") == keys
+        certificates = [(label, x509.load_der_x509_certificate(der)) for label, der in self._list("CERTIFICATE")]
+        certified = sorted((label, _identify(certificate.public_key())) for label, certificate in certificates)
+        assert certified == keys, (certified, keys)
+        if "mail" in dict(keys):
+            assert dict(certificates)["mail"] == x509.load_pem_x509_certificate(self.bench.certificate.read_bytes())
+
+    def save(self) -> None:
+        if isinstance(self.host, DeviceHost):
+            self.host.save()
+        else:
+            shutil.copytree(self.host.store.folder / "store", self.host.store.folder / "saved", dirs_exist_ok=True)
+
+    def restore(self) -> None:
+        if isinstance(self.host, DeviceHost):
+            self.host.restore()
+        else:
+            shutil.copytree(self.host.store.folder / "saved", self.host.store.folder / "store", dirs_exist_ok=True)
+
+    def _list_keys(self, kind: str) -> list[tuple[str, str]]:
+        """Return labels and key IDs. The IDs are computed, since not every device has them as CKA_ID."""
+        return sorted((label, _identify(serialization.load_der_public_key(der))) for label, der in self._list(kind))
+
+    def _list(self, kind: str) -> list[tuple[str, bytes]]:
+        host = self.host
+        answer = host.store.python(_LIST_PROGRAM, library=host.store.library, token=host.token, pin=host.pin, kind=kind)
+        return [(label, bytes.fromhex(value)) for label, value in answer["objects"]]
