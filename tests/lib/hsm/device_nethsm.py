@@ -180,11 +180,16 @@ class NetHsm(device_server.StandIn):
         return Response(200, certificate) if certificate else _NOT_FOUND
 
     def _put_certificate(self, name: str, body: bytes) -> Response:
+        if self.objects[name].certificate:  # keyfender, set_cert
+            return Response(409, {"message": "the key has a certificate"})
         self.objects[name] = replace(self.objects[name], certificate=body)
         return _DONE
 
     def _delete_certificate(self, name: str, _body: bytes) -> Response:
-        return self._put_certificate(name, b"") if self.objects[name].certificate else _NOT_FOUND
+        if not self.objects[name].certificate:
+            return _NOT_FOUND
+        self.objects[name] = replace(self.objects[name], certificate=b"")
+        return _DONE
 
 
 def _sign_pkcs1(key: rsa.RSAPrivateKey, message: bytes) -> bytes:
