@@ -72,11 +72,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.s
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import (
+    extractable_keys,
     former_names,
     hsm_sharers,
     unarchived_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import extractable_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]

@@ -4,7 +4,7 @@
 """Warn of a CA's key that its device's own backup may omit. It is never archived, so it has no other backup.
 
 The controller passes the option ``extractable`` for such a key only if the policy allows it
-(plugin_utils/_policy/extractable_keys.py). The key still signs, so this collection never wraps it.
+(plugin_utils/_operations/extractable_keys.py). The key still signs, so this collection never wraps it.
 """
 
 from __future__ import annotations
