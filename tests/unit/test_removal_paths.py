@@ -163,6 +163,7 @@ SAFE = {
         "save": "the ephemeral key of a recovery request, which can be repeated",
     },
     "module_utils/_tokens/claims.py": {"_can_copy_objects": NEW_OBJECT},
+    "module_utils/_key_access/untested_keys.py": {"UntestedKeys.remove": STATE},
     "module_utils/_tokens/importing.py": {"remove": NEW_OBJECT, "write": NEW_OBJECT},
     "module_utils/_tokens/key_pairs.py": {
         "CardDraft._destroy": NEW_OBJECT,

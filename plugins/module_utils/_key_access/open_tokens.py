@@ -21,13 +21,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     OptionError,
     TokenAmbiguous,
+    TokenError,
     TokenMissing,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import untested_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.leftover_notes import LeftoverNotes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import capabilities, objects, session
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.capabilities import Capabilities
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.capabilities import Capabilities
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -95,11 +97,6 @@ class OpenToken:
         """Whether the token supports C_CopyObject. Smart cards do not, and they also store session objects for good."""
         return self.capabilities.can_copy
 
-    @cached_property
-    def has_fixed_labels(self) -> bool:
-        """Whether keys cannot be relabelled, as the token can neither copy nor modify objects (e.g. AWS CloudHSM)."""
-        return not self.can_copy_objects and self.capabilities.relabelling == "none"
-
     def read_objects(self, in_full: bool = False) -> None:
         """Read the token's objects in one pass; raise TokenError if the token fails.
 
@@ -134,6 +131,13 @@ class OpenToken:
         return Pair(private, None)
 
     def find_key(self, uri: TokenUri) -> Pair | None:
+        """Return the result of ``select_key`` for use; raise TokenError if a killed run has left the key untested."""
+        pair = self.select_key(uri)
+        if pair and self.state_dir and pair.private.label in untested_keys.UntestedKeys(self.state_dir, self.facts):
+            raise TokenError(untested_keys.explain(pair.private.label))
+        return pair
+
+    def select_key(self, uri: TokenUri) -> Pair | None:
         """Return the key pair that a PKCS#11 URI identifies, or None.
 
         Raises:

@@ -127,6 +127,8 @@ class InspectionRow(CurrentCertificate):
     needs_archive: bool
     #: Why a switch would be refused or fail, with the remedy, as far as that does not depend on the successor.
     obstacle: str | None
+    #: The obstacle is permanent: its store can give no other key this location.
+    has_fixed_name: bool
     #: Its store cannot keep the key in use as a predecessor.
     is_lost_at_switch: bool
     #: As for a predecessor; it is determined only with ``is_lost_at_switch``.

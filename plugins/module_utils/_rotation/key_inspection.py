@@ -88,6 +88,7 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
         "next_archived": next_receipt.sealed_key if next_receipt else None,
         "needs_archive": needs_archive(rotation),
         "obstacle": switch_obstacles.find(store, rotation, current) if current and not switch else None,
+        "has_fixed_name": current is not None and store.has_fixed_name(rotation),
         "is_lost_at_switch": unkept is not None,
         "is_ca": unkept is not None and predecessors.inspect_removal(unkept, item, state_dir).is_ca,
         "old": predecessors.build_rows(store, rotation, replacement_times, state_dir, warnings),

@@ -142,7 +142,7 @@ class RotatingStore(Protocol):
 
     @abstractmethod
     def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
-        """Make the successor the key in use, and keep the old key. The location in use must never be empty."""
+        """Make the successor the key in use, and keep the old key. The location must never count as free."""
 
     @abstractmethod
     def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: Permit) -> None:
@@ -159,6 +159,10 @@ class RotatingStore(Protocol):
     def read_predecessor(self, rotation: Rotation, key_id: str) -> StoredKey | None:
         """Return the key that is at the location of this predecessor, or None."""
         return next((key for key in self.list_predecessors(rotation, []) if key.facts.key_id == key_id), None)
+
+    def has_fixed_name(self, rotation: Rotation) -> bool:
+        """Return whether no other key can ever take the location of the key in use. ``check_replaceable`` says why."""
+        return False
 
     def can_keep(self, rotation: Rotation, current: StoredKey) -> bool:
         """Return whether the key in use would remain as a predecessor after a switch."""

@@ -49,7 +49,8 @@ _MONTGOMERY_KEY_PAIR_GEN = 0x1056  # CKM_EC_MONTGOMERY_KEY_PAIR_GEN, which pytho
 #: The prefix of a removed certificate's ID.
 _REMOVED_ID_PREFIX = b"removed "
 #: The names of keys on a token whose labels are IDs.
-_UNIQUE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}")
+_UNIQUE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
+MAX_NAME_LENGTH = 128
 _CURVES = [name for name, algorithm in BY_NAME.items() if algorithm.parameters]
 ALGORITHMS = ("rsa-2048", "rsa-3072", "rsa-4096", *_CURVES)
 
@@ -113,7 +114,7 @@ def check_name(token: Any, label: str, object_id: bytes | None) -> None:
     """Raise OptionError unless the token can give a key this label and ID."""
     if deviations.find(token).relabelling != "by_id":
         return
-    if not _UNIQUE_NAME.fullmatch(label):
+    if len(label) > MAX_NAME_LENGTH or not _UNIQUE_NAME.fullmatch(label):
         raise OptionError(
             "key: a label on this token has up to 128 ASCII letters, digits and ._-, and starts with a letter or a "
             "digit; give another object="

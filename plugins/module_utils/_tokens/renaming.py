@@ -3,7 +3,8 @@
 
 """Change the label of a key on a token, for a rotation.
 
-A card can relabel its objects. On a token that can copy objects, not even the label of an unmodifiable key can change:
+A token that cannot copy objects relabels any key in place, or none. On a token that can, not even the label of an
+unmodifiable key can change:
 
 - A key that was generated as modifiable for this purpose is copied to an unmodifiable key with the new label.
 - An extractable nonsigning key is wrapped and unwrapped under the new label by its token, and is never in plaintext.
@@ -23,6 +24,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError, TokenMisbehaved
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, unwrapping
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.capabilities import Capabilities
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -52,13 +54,16 @@ class RenameSpec:
     check: Callable[[TokenObject], None] = field(repr=False, compare=False)
 
 
-def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
-    """Return why a private key cannot be relabelled, or None if it can.
+def has_fixed_labels(capabilities: Capabilities) -> bool:
+    """Return whether a token can neither copy nor relabel keys, so that no key can take another's label."""
+    return not capabilities.can_copy and capabilities.relabelling == "none"
 
-    Args:
-        can_copy: Whether the token can copy objects (``calls.can_copy_objects``).
-    """
-    if not can_copy or private.attributes.get("modifiable"):
+
+def find_obstacle(private: TokenObject, capabilities: Capabilities) -> str | None:
+    """Return why a private key cannot be relabelled, or None if it can."""
+    if has_fixed_labels(capabilities):
+        return "the token can neither copy nor relabel keys"
+    if not capabilities.can_copy or private.attributes.get("modifiable"):
         return None
     if private.attributes.get("extractable"):
         signs = private.attributes.get("sign")  # a signing key is never wrapped
@@ -66,10 +71,10 @@ def find_obstacle(private: TokenObject, can_copy: bool) -> str | None:
     return f"the key {private.label!r} is sealed and unextractable, so it cannot be relabelled"
 
 
-def apply_label(session: Any, token_label: str, can_copy: bool, spec: RenameSpec) -> None:
+def apply_label(session: Any, token_label: str, capabilities: Capabilities, spec: RenameSpec) -> None:
     """Give a key pair on a token its new label.
 
-    If the token can copy objects (``can_copy``), the pair is duplicated under the new label, and the original stays.
+    If the token can copy objects, the pair is duplicated under the new label, and the original stays.
     Otherwise the label is changed in place. ``token_label`` names the token in messages.
 
     Raises:
@@ -77,7 +82,10 @@ def apply_label(session: Any, token_label: str, can_copy: bool, spec: RenameSpec
     """
     key_objects = [item for item in (spec.pair.public, spec.pair.private) if item is not None]
     try:
-        if not can_copy:
+        if capabilities.relabelling == "by_id":
+            spec.pair.private.handle[Attribute.ID] = spec.label.encode()  # The public key and certificate follow.
+            return
+        if not capabilities.can_copy:
             for item in key_objects:
                 item.handle[Attribute.LABEL] = spec.label
             return

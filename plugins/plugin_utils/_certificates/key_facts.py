@@ -120,6 +120,7 @@ class HostFacts:
         has_public_files: Its certificate or CSR exists, so a missing key was provisioned.
         has_other_certificate: The certificate is another key's, and not because a switch was interrupted.
         obstacle: Why the host would refuse to switch this key, with the remedy.
+        has_fixed_name: The obstacle is permanent: the store can give no other key this location.
     """
 
     key_id: str | None
@@ -133,6 +134,7 @@ class HostFacts:
     has_public_files: bool = False
     has_other_certificate: bool = False
     obstacle: str | None = None
+    has_fixed_name: bool = False
     supplied: SuppliedCertificate | None = None
     #: The key is itself an old one, because its store uses a key that the collection cannot read.
     is_predecessor: bool = False

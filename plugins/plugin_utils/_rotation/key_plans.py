@@ -15,6 +15,7 @@
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
 - A key on a token that undeclared hosts use is not replaced, but its certificate is still renewed.
 - So is that of a key whose location could not select a successor. If the key is due, the plan names what to change.
+- A key whose token can neither copy nor relabel gets no successor. It fails unless only its certificate is due.
 """
 
 from __future__ import annotations
@@ -149,6 +150,8 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
     if not location.kind.can_rename(location.text):
         is_unusable = is_revoked or banned is not None
         return _plan_key_selected_by_id(plan, options, host, key_reasons, is_unusable, criteria)
+    if host.has_fixed_name:
+        return _plan_key_with_fixed_name(plan, options, host, key_reasons)
     if vault.token_refusal:
         can_renew = options.can_certify and not is_revoked
         if can_renew and any(not reason.futility for reason in certificate_reasons):
@@ -253,6 +256,29 @@ def _plan_key_selected_by_id(
     futile = [replace(reason, futility=reason.futility or manual) for reason in certificate_reasons]
     kept = _plan_without_renewal(replace(plan, reasons=tuple(futile)), options, host)
     return replace(kept, reasons=plan.reasons, warnings=(*warnings, *kept.warnings))
+
+
+def _plan_key_with_fixed_name(
+    plan: KeyPlan, options: KeyOptions, host: HostFacts, key_reasons: list[Reason]
+) -> KeyPlan:
+    """Plan a key whose location no successor can take."""
+    warnings = []
+    if host.successor:
+        warnings.append(
+            f"{options.key}: its successor {host.successor.key_id} can never take its label. To remove that key, give "
+            "it an item of its own with state: absent, and run provision"
+        )
+
+    if any(not reason.futility for reason in key_reasons):
+        problem = RotationRefused(f"{host.obstacle}. The key is due: {plan.describe_reasons()}")
+        plan = replace(plan, state="due", problem=problem)
+    elif all(reason.futility for reason in plan.reasons):
+        plan = _plan_without_renewal(plan, options, host)
+    else:
+        plan = _plan_renewal(plan, options)
+        if options.can_certify and host.certificate and not options.reuse_key:
+            warnings.append(f"{host.obstacle}. Only its certificate is renewed; reuse_key: true ends this warning")
+    return replace(plan, warnings=(*plan.warnings, *warnings))
 
 
 def _offer_selection_by_name(key: str) -> str:

@@ -384,6 +384,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
         has_public_files=row["has_public_files"],
         has_other_certificate=bool(row["other_key_id"]) and not row["begun"],
         obstacle=row["obstacle"],
+        has_fixed_name=row["has_fixed_name"],
         supplied=supplied,
         is_predecessor=holds_key_history and any(old["key_id"] == row["key_id"] for old in row["old"]),
     )

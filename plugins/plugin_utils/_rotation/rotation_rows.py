@@ -35,6 +35,7 @@ _INSPECTION_FIELDS = {
     "foreign": bool,
     "has_public_files": bool,
     "is_restored": bool,
+    "has_fixed_name": bool,
     "is_lost_at_switch": bool,
     "is_ca": bool,
     "chain": list,

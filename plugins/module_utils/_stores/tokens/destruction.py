@@ -27,7 +27,7 @@ def destroy_key(token: OpenToken, permit: Permit, pair: Pair) -> None:
         TokenError: The token refuses.
         KeyUnreadable, HalvesDiffer: It is a card's half-removed entry, which may refer to another key.
     """
-    if not token.can_copy_objects:
+    if not token.capabilities.can_copy:
         token_key_match.require_safe_to_destroy(pair.private, token.objects)
     elif pair.private.attributes.get("modifiable") is False:
         key_removal.destroy_on_token(permit, pair)
@@ -84,7 +84,7 @@ def remove_leftovers(token: OpenToken) -> list[str]:
 def _remove_private_key(token: OpenToken, key: TokenObject, others: list[TokenObject]) -> list[str]:
     """Destroy a leftover private key. Without a reason, add it to ``token.unproven_keys``, and return a warning."""
     copies = [other for other in token.list_private_keys(None) if key.key_id and other.key_id == key.key_id]
-    if copies and token.can_copy_objects:
+    if copies and token.capabilities.can_copy:
         _verify(key)
         destroy_duplicate(Pair(key, None), copies[0])
         return []
@@ -93,7 +93,9 @@ def _remove_private_key(token: OpenToken, key: TokenObject, others: list[TokenOb
     permit = key_removal.grant(key.key_id or "", Circumstances(earlier_reason=noted))
     if permit is None:
         token.unproven_keys.append(key)
-    if not token.can_copy_objects:  # A card's entry that fails this check must not be removed by the operator either.
+    if (
+        not token.capabilities.can_copy
+    ):  # A card's entry that fails this check must not be removed by the operator either.
         token_key_match.require_safe_to_destroy(key, others)
     if permit is None:
         return [_explain_unproven(token, key)]

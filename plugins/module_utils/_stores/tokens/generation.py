@@ -9,8 +9,8 @@
    permit (destruction.py).
 3. Put signing keys only on tokens that pass the probe (see ``accept_findings``). Cards are not probed, since they would
    keep the test objects; each new key is tested instead.
-4. Generate all new keys as drafts: in the session, or under a temporary label. If the token cannot generate, wrap or
-   sign, the task fails here, before any key is changed.
+4. Generate all new keys as drafts (drafting.py). If the token cannot generate, wrap or sign, the task fails here,
+   before any key is changed.
 5. Store the CSR of a nonsigning key in the state directory, since the key never signs again (stored_csrs.py). On a
    card it never signs at all, and csr writes an unsigned CSR. A shared HSM gets a copy (shared_csrs.py).
 6. Read each key pair back and give it its label; only then destroy the old key.
@@ -55,6 +55,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     key_in_errors,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances, Reason
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.untested_keys import UntestedKeys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
@@ -64,8 +65,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
     certificates,
     destruction,
+    drafting,
     generation_checks,
     generation_options,
+    label_checks,
     shared_csrs,
     vendor_backup,
 )
@@ -77,7 +80,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.st
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey, Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import UNFINISHED, TokenObject
@@ -188,6 +190,8 @@ class TokenStorage(GeneratingStore):
 
         for label in ids_by_label:
             self._finish_replacement(token, label)
+            if not token.list_private_keys(label):
+                UntestedKeys(self._state_dir, token.facts).remove(label)
 
     def _finish_replacement(self, token: OpenToken, label: str) -> None:
         """Destroy the old key with this label that an interrupted replacement has left, if its new key is there."""
@@ -218,8 +222,11 @@ class TokenStorage(GeneratingStore):
         if token is None:
             return None
         with key_in_errors(spec.key):
+            if spec.state != "absent":
+                label_checks.refuse_vacated_label(token, spec.key, self._state_dir)
+            label_checks.refuse_lost_label(token, spec.key, spec.certificate, self._state_dir)
             try:
-                pair = token.find_key(get_options(spec).uri)
+                pair = token.select_key(get_options(spec).uri)
             except KeyExists:
                 if spec.state == "absent":
                     return None  # the key with this label has another ID than the key to remove
@@ -233,7 +240,13 @@ class TokenStorage(GeneratingStore):
             if pair is None:
                 return None
             token_key_match.require_match(pair.private)
-            return self._describe_key_pair(spec, pair)
+            key = self._describe_key_pair(spec, pair)
+            untested = UntestedKeys(self._state_dir, token.facts)
+            if spec.state != "absent" and pair.private.label in untested:
+                drafting.check_untested_key(token, spec, key)
+                if not self._read_only:
+                    untested.remove(pair.private.label)
+            return key
 
     def _describe_key_pair(self, spec: KeySpec, pair: Pair) -> ExistingKey:
         """Return the public key, algorithm and usage of a key pair on a token."""
@@ -298,7 +311,7 @@ class TokenStorage(GeneratingStore):
             key_pairs.check_token_can_generate(token.token, spec.new_algorithm)
             generation_checks.check_label_and_id(token, get_options(spec).uri)
             generation_checks.check_can_archive(token, spec)
-            if token.can_copy_objects and spec.usage not in NONSIGNING:
+            if token.capabilities.has_session_keys and spec.usage not in NONSIGNING:
                 self._check_probe_findings(token, spec)
 
     def _has_shared_csr(self, decision: PlannedAction) -> bool:
@@ -418,12 +431,7 @@ class TokenStorage(GeneratingStore):
         )
 
         with key_in_errors(spec.key):
-            if token.has_fixed_labels:
-                draft: Draft = FinalDraft(token.session, new_key)
-            elif not token.can_copy_objects:
-                draft = CardDraft(token.session, new_key)
-            else:
-                draft = Draft(token.session, new_key, signs=options.request is not None)
+            draft = drafting.generate(token, new_key, options.request is not None, self._state_dir, cleanup)
             cleanup.callback(_discard_draft, draft)
             if options.archive == "required":
                 # A trial, which fails if the key could not be archived.
@@ -432,7 +440,7 @@ class TokenStorage(GeneratingStore):
 
     def _reserve_draft_label(self, token: OpenToken, cleanup: contextlib.ExitStack) -> str:
         """Return a noted temporary label. Drafts in a session share one, since only their copies come into use."""
-        if token.facts not in self._draft_labels or not token.can_copy_objects:
+        if token.facts not in self._draft_labels or not token.capabilities.can_copy:
             reservation = token.notes.reserve_label(UNFINISHED, Reason.NEVER_USED)
             self._draft_labels[token.facts] = cleanup.enter_context(reservation)
         return self._draft_labels[token.facts]
@@ -459,6 +467,7 @@ class TokenStorage(GeneratingStore):
     def _install_draft(self, decision: PlannedAction, draft: Draft) -> ExistingKey:
         """Make a provisional key pair permanent, and then destroy the key that it replaces."""
         old = decision.existing
+        token = self._get_open_token(decision.spec)
         with key_in_errors(decision.spec.key):
             if old is not None:
                 marker_path = self._get_marker_path(old.facts.key_id)
@@ -467,8 +476,12 @@ class TokenStorage(GeneratingStore):
                 safe_files.replace(safe_files.NewFile(marker_path, draft.key_id.encode()))
             pair = draft.keep()
             if isinstance(draft, CardDraft):  # This very object comes into use, and its first label may return.
-                self._get_open_token(decision.spec).notes.remove(draft.new.draft_label)
+                token.notes.remove(draft.new.draft_label)
+                UntestedKeys(self._state_dir, token.facts).remove(draft.new.label)
             if old is not None:
+                replaced = get_pair(old).private
+                if token.capabilities.relabelling == "apparent" and replaced.object_id != old.facts.key_id[:40]:
+                    certificates.remove(token, replaced)  # without the key, nothing shows that they were its own
                 self._destroy_existing_key(decision)
                 safe_files.remove(self._get_marker_path(old.facts.key_id))
             return self._describe_key_pair(decision.spec, pair)
@@ -478,8 +491,10 @@ class TokenStorage(GeneratingStore):
         with key_in_errors(decision.spec.key):
             permit = decision.required_permit
             old = decision.required_key
-            destruction.destroy_key(self._get_open_token(decision.spec), permit, get_pair(old))
-            shared_csrs.remove_orphans(self._get_open_token(decision.spec))
+            token = self._get_open_token(decision.spec)
+            destruction.destroy_key(token, permit, get_pair(old))
+            UntestedKeys(self._state_dir, token.facts).remove(get_pair(old).private.label)
+            shared_csrs.remove_orphans(token)
         self._stored_csrs.remove(old.facts.key_id)
 
     def _check_labels(self, generated: dict[PlannedAction, ExistingKey]) -> None:

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.ge
     get_pair,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, templates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, renaming, templates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
@@ -53,7 +53,7 @@ def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken
         extractable = True
 
     unwraps: bool | None = options.unwrap
-    if not token.can_copy_objects:
+    if not token.capabilities.can_copy:
         unwraps = None  # a card's own tool may let a decryption key unwrap; no card wraps anything
     elif options.unwrap and is_archived:
         unwraps = None  # it may have been recovered without the option, which causes only a warning
@@ -117,8 +117,13 @@ def check_label_and_id(token: OpenToken, uri: TokenUri) -> None:
             f"key: no private key has this id; {objects.describe_private_keys(token.objects)}. Name one of these, "
             "generate the key with the card's own tool, or name a new one by object= (its label)"
         )
-    if token.list_private_keys(uri.label) and token.has_fixed_labels:
+    if token.list_private_keys(uri.label) and renaming.has_fixed_labels(token.capabilities):
         raise KeyExists("this token cannot relabel keys, so it cannot replace one safely; give another object=")
+    if token.capabilities.relabelling == "by_id" and token.list_private_keys(uri.label):
+        raise KeyExists(
+            "regenerate: two keys cannot share a label on this token, so it cannot replace one in a single step; "
+            "use the playbook rotate, or give another object="
+        )
     if uri.object_id is None:
         return
     if token.list_private_keys(uri.label):

@@ -9,10 +9,13 @@ predecessor.
 - Key IDs determine what is done, so a killed run can be repeated. The successor is relabelled first, so two keys
   briefly share the label, which private_key refuses. The label is never unused, or another key would be generated.
   Meanwhile, the token has a note of which key is the new one (switch_notes.py).
+- Where labels are unique, the old key must leave first. From then on the successor counts as the key in use, and
+  private_key refuses the unused label (label_checks.py).
 - An old signing key on a token that copies objects cannot be relabelled. It is destroyed once its successor works under
   the label, and only if it can have done nothing but sign and gets a permit. Any other old key is kept, or else nothing
   is switched.
-- A key whose URI has ``id=`` is only inspected. Its successor would have another ID.
+- A key whose URI has ``id=`` is only inspected. Its successor would have another ID. So is a key on a token that can
+  neither copy nor relabel.
 - A token does not report when a key was generated.
 """
 
@@ -31,7 +34,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     RotationRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal, removal_reasons
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import (
+    key_removal,
+    removal_reasons,
+    untested_keys,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
     OpenToken,
@@ -55,6 +62,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
     certificates,
     destruction,
+    label_checks,
     switch_notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
@@ -107,9 +115,12 @@ class TokenRotation(RotatingStore):
         label = TOKEN.get_name(item["key"])
         with key_in_errors(item["key"]):
             if not TOKEN.can_rename(item["key"]):
-                pair = token.find_key(uri.parse_key(item["key"]))
+                pair = token.select_key(uri.parse_key(item["key"]))
                 return _describe(item, pair.private) if pair else None, None
+            label_checks.refuse_lost_label(token, item["key"], item["certificate"], self._state_dir)
             current = _find_current_key(token, item, pending)
+            if current is None and pending:
+                current = _find_arriving_key(token, label, pending)
             successors = token.list_private_keys(build_successor_name(label))
             return _describe(item, current) if current else None, _describe(item, successors[0]) if successors else None
 
@@ -137,12 +148,16 @@ class TokenRotation(RotatingStore):
         """Have the token prove that the private key matches its public key."""
         token_key_match.prove_match(self._get_pair(rotation, key.location, key.facts.key_id).private)
 
+    def has_fixed_name(self, rotation: Rotation) -> bool:
+        """Return whether the token can neither copy nor relabel keys."""
+        return renaming.has_fixed_labels(self._get_token(rotation).capabilities)
+
     def can_keep(self, rotation: Rotation, current: StoredKey) -> bool:
         """Return false for a signing key that cannot be relabelled. ``check_replaceable`` refuses other such keys."""
-        if not TOKEN.can_rename(rotation.location):
+        if not TOKEN.can_rename(rotation.location) or self.has_fixed_name(rotation):
             return True
         private = self._get_pair(rotation, current.location, current.facts.key_id).private
-        obstacle = renaming.find_obstacle(private, self._get_token(rotation).can_copy_objects)
+        obstacle = renaming.find_obstacle(private, self._get_token(rotation).capabilities)
         return obstacle is None or not _only_signs(private)
 
     def check_successor(self, rotation: Rotation, successor: StoredKey) -> None:
@@ -163,23 +178,29 @@ class TokenRotation(RotatingStore):
     def find_successor_problem(self, rotation: Rotation, successor: StoredKey) -> str | None:
         """Return why the successor or the key in use cannot leave its label, or None."""
         private = self._get_pair(rotation, successor.location, successor.facts.key_id).private
-        problem = renaming.find_obstacle(private, self._get_token(rotation).can_copy_objects)
+        problem = renaming.find_obstacle(private, self._get_token(rotation).capabilities)
         if problem:
             return f"{problem}. {_offer_removal(successor)}"
+        if private.label in untested_keys.UntestedKeys(self._state_dir, self._get_token(rotation).facts):
+            return (
+                f"an interrupted run has left {private.label!r} untested; the playbook rotate or private_key tests it"
+            )
         if rotation.current is None:
             return None
         return self._find_label_obstacle(rotation, rotation.current)
 
     def activate_successor(self, rotation: Rotation, switch: PendingSwitch) -> None:
-        """Give the successor the label in use, which the old key still has too."""
-        switch_notes.write(self._get_token(rotation), switch)
+        """Give the successor the label in use, which the old key still has too unless labels are unique."""
+        token = self._get_token(rotation)
+        switch_notes.write(token, switch)
+        if token.capabilities.relabelling == "by_id":
+            self._relabel_old_key(rotation, switch)
         self._relabel_successor(rotation, switch)
 
     def complete_activation(self, rotation: Rotation, switch: PendingSwitch) -> None:
         """Remove what is left under the successor's label, and relabel or destroy the old key."""
         self._relabel_successor(rotation, switch)
-        label = TOKEN.get_name(rotation.location)
-        self._relabel_key(rotation, switch, switch.old_key_id, label, build_predecessor_name(label, switch.old_key_id))
+        self._relabel_old_key(rotation, switch)
         with key_in_errors(rotation.location):
             switch_notes.remove(self._get_token(rotation), switch.old_key_id)
 
@@ -224,9 +245,15 @@ class TokenRotation(RotatingStore):
     def _find_label_obstacle(self, rotation: Rotation, current: StoredKey) -> str | None:
         """Return why the key in use can be neither relabelled nor destroyed at the switch, or None."""
         private = self._get_pair(rotation, current.location, current.facts.key_id).private
-        obstacle = renaming.find_obstacle(private, self._get_token(rotation).can_copy_objects)
+        capabilities = self._get_token(rotation).capabilities
+        predecessor_label = build_predecessor_name(private.label, current.facts.key_id)
+        if capabilities.relabelling == "by_id" and len(predecessor_label) > key_pairs.MAX_NAME_LENGTH:
+            return f"the old key's label would be too long for this token. {_offer_new_label()}"
+        obstacle = renaming.find_obstacle(private, capabilities)
         if obstacle is None:
             return None
+        if renaming.has_fixed_labels(capabilities):
+            return f"{obstacle}, so no successor can take this key's label. {_offer_new_label()}"
         if not _only_signs(private):
             return f"{obstacle}. {_offer_recovery(current)}"
 
@@ -263,6 +290,10 @@ class TokenRotation(RotatingStore):
         label = TOKEN.get_name(rotation.location)
         self._relabel_key(rotation, switch, switch.key_id, build_successor_name(label), label)
 
+    def _relabel_old_key(self, rotation: Rotation, switch: PendingSwitch) -> None:
+        label = TOKEN.get_name(rotation.location)
+        self._relabel_key(rotation, switch, switch.old_key_id, label, build_predecessor_name(label, switch.old_key_id))
+
     def _relabel_key(
         self, rotation: Rotation, switch: PendingSwitch, key_id: str, old_label: str, new_label: str
     ) -> None:
@@ -291,13 +322,13 @@ class TokenRotation(RotatingStore):
         copy = _find_pair(token, key_id, new_label)
         if copy is not None:
             destruction.destroy_duplicate(pair, copy.private)
-        elif renaming.find_obstacle(pair.private, token.can_copy_objects) is None:
+        elif renaming.find_obstacle(pair.private, token.capabilities) is None:
             facts = token_facts.read_facts(pair.private)
             spec = renaming.RenameSpec(
                 pair, str(facts.bound_usage), facts.algorithm, new_label, token_key_match.prove_match
             )
-            renaming.apply_label(token.session, token.facts.label, token.can_copy_objects, spec)
-            if token.can_copy_objects:
+            renaming.apply_label(token.session, token.facts.label, token.capabilities, spec)
+            if token.capabilities.can_copy:
                 token.read_objects(in_full=True)
                 copy = self._get_pair(rotation, uri.rename(rotation.location, new_label), key_id)
                 destruction.destroy_duplicate(pair, copy.private)
@@ -306,6 +337,15 @@ class TokenRotation(RotatingStore):
             permit = self._require_permit(rotation, pair.private)
             destruction.destroy_key(token, permit, pair)
         token.read_objects(in_full=True)
+
+
+def _offer_new_label() -> str:
+    """Return the steps that replace a key without a rotation."""
+    declare = offer("add an item with a new label (object=) and its own paths for certificate and CSR", "investigate")
+    return (
+        f"To change to a new key, {declare}, and run provision. Then configure its services, or a CA's issuers, with "
+        "that key. Once no data or certificate depends on the old key, set state: absent in its item, and run provision"
+    )
 
 
 def _offer_removal(successor: StoredKey) -> str:
@@ -385,6 +425,13 @@ def _find_current_key(token: OpenToken, item: KeyItem, pending: PendingSwitch | 
     return keys[0] if keys else None
 
 
+def _find_arriving_key(token: OpenToken, label: str, switch: PendingSwitch) -> TokenObject | None:
+    """Return the successor if a run was killed after the old key had left the label for it, or None."""
+    old = _find_pair(token, switch.old_key_id, build_predecessor_name(label, switch.old_key_id))
+    successor = _find_pair(token, switch.key_id, build_successor_name(label))
+    return successor.private if old and successor else None
+
+
 def _only_signs(key: TokenObject) -> bool:
     """Return whether the key's PKCS#11 attributes allow only signing, and cannot be modified."""
     is_unmodifiable = key.attributes.get("modifiable") is False
@@ -396,9 +443,9 @@ def _only_signs(key: TokenObject) -> bool:
 def _remove_orphaned_public_key(token: OpenToken, key_id: str, label: str) -> None:
     """Destroy a token's public key with this ID and label if an interrupted run has left it without its private key.
 
-    A partly written public key is destroyed too.
+    A partly written public key is destroyed too. A token that does not copy has only one, which is never an orphan.
     """
-    if _find_pair(token, key_id, label) is not None:
+    if not token.capabilities.can_copy or _find_pair(token, key_id, label) is not None:
         return
     for candidate in token.objects:
         is_same_key = candidate.key_id == key_id or (candidate.key_id is None and candidate.object_id == key_id[:40])
@@ -415,4 +462,9 @@ def _find_pair(token: OpenToken, key_id: str, label: str) -> Pair | None:
             objects_by_kind[token_object.kind] = token_object
     if "private_key" not in objects_by_kind:
         return None
+    if "public_key" not in objects_by_kind and not token.capabilities.can_copy:
+        # The two objects are relabelled one after the other.
+        pair = token.get_pair(objects_by_kind["private_key"])
+        if pair.public and pair.public.key_id == key_id:
+            return pair
     return Pair(objects_by_kind["private_key"], objects_by_kind.get("public_key"))

@@ -27,7 +27,8 @@ _DIGIT_COUNT = 16
 def write(token: OpenToken, switch: PendingSwitch) -> None:
     """Note a switch that is about to begin. A card gets no note: it has little room, and its own tools can relabel."""
     label = _build_label(switch.old_key_id, switch.key_id)
-    if not token.can_copy_objects or any(note.label == label for note in _list_notes(token)):
+    takes_notes = token.capabilities.can_copy and token.capabilities.has_data_objects
+    if not takes_notes or any(note.label == label for note in _list_notes(token)):
         return
 
     template = {
