@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token
     read_token,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, objects, probe, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import capabilities, objects, probe, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -86,9 +86,12 @@ def _inspect_item(
         notes_dir = None  # Such a token drops the test keys with the session.
     parts = {part: getattr(token_uri, part) for part in TOKEN_PARTS}
     tokens = [libraries.find(library, parts)] if any(parts.values()) else libraries.list_tokens(library)
+    path = str(token_uri.module_path)
+    if item["probe"] and all(capabilities.read(path, token).has_session_keys for _facts, token in tokens):
+        notes_dir = None  # Such a token drops the test keys with the session.
     return {
         "uri": item["uri"],
-        "library": str(token_uri.module_path),
+        "library": path,
         "tokens": [_inspect_token(facts, token, item, pin, notes_dir) for facts, token in tokens],
     }
 
@@ -99,7 +102,7 @@ def _inspect_token(
     """Return a token's mechanisms and objects and, if ``item`` sets ``probe``, test the key attributes it enforces."""
     row: protocol.TokenRow = {
         **build_token_facts_row(facts),
-        "mechanisms": _list_mechanisms(token),
+        "mechanisms": sorted(capabilities.list_mechanisms(token)),
         "objects": [],
         "probe": [],
         "rehearsal": [],
@@ -123,12 +126,6 @@ def _reserve_test_label(facts: TokenFacts, notes_dir: str | None) -> AbstractCon
     if notes_dir is None:
         return nullcontext(objects.UNFINISHED)
     return LeftoverNotes(notes_dir, facts).reserve_label(objects.UNFINISHED, Reason.NEVER_USED)
-
-
-def _list_mechanisms(token: Any) -> list[str]:
-    """Return the sorted names of the token's mechanisms; an unnamed one is given as a hexadecimal number."""
-    with libraries.token_errors("listing a token's mechanisms"):
-        return sorted(getattr(mechanism, "name", None) or hex(mechanism) for mechanism in token.slot.get_mechanisms())
 
 
 def _describe_object(token_object: TokenObject) -> protocol.ObjectRow:

@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, signing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations, objects, signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
     describe_error,
     expose_all_operations,
@@ -167,6 +167,9 @@ class _RsaKey(_Key):
             block = self._handle.decrypt(ciphertext, mechanism=Mechanism.RSA_X_509, **self._login)
             return _remove_oaep(block.rjust(len(ciphertext), b"\0"), hash_name, label, mask_name)
 
+        if label and deviations.find(self._handle.session.token).blocks_after_refused_decryption:
+            # A TPM refuses most labels, and there would be no second attempt.
+            return self._try_mechanisms("decrypting", unpad_in_process)
         return self._try_mechanisms("decrypting", unpad_on_token, unpad_in_process)
 
     def sign(self, data: bytes, padding: Any, algorithm: Any) -> bytes:

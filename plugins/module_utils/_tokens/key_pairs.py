@@ -127,15 +127,14 @@ def check_single_usage(token: Any, algorithm: str, usage: str, accepted: tuple[s
     """Raise UnsafeTokenRefused if the token is known to generate such a key with a second, unaccepted usage."""
     if not (algorithm.startswith("rsa-") and deviations.find(token).generates_dual_use_rsa):
         return
-    cause = "every RSA key that this token generates can both sign and decrypt"
+    cause = probe.DUAL_USE_RSA.detail
     if usage == "key_transport":
         raise UnsafeTokenRefused(
             f"{cause}, and so counts as a signing key. Import an archived key that only decrypts, with "
             "through_memory: true, or generate one with the vendor's tool"
         )
-    finding = probe.Finding("signing_key_does_not_decrypt", probe.FAILS, cause)
-    if finding.name not in accepted:
-        line = probe.format_acceptance(accepted, [finding])
+    if probe.DUAL_USE_RSA.name not in accepted:
+        line = probe.format_acceptance(accepted, [probe.DUAL_USE_RSA])
         raise UnsafeTokenRefused(f"{cause}; choose algorithm: ec-p256, or accept this with {line}")
 
 

@@ -66,6 +66,12 @@ class Finding:
     detail: str
 
 
+#: The result that is known without a test for a library with the deviation ``generates_dual_use_rsa``.
+DUAL_USE_RSA = Finding(
+    "signing_key_does_not_decrypt", FAILS, "every RSA key that this token generates can both sign and decrypt"
+)
+
+
 class _Inconclusive(Exception):
     """The token lacks what the test needs."""
 

@@ -26,9 +26,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import To
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, unwrapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.capabilities import Capabilities
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
+    describe_write_error,
+    expose_all_operations,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import expose_all_operations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapper
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.

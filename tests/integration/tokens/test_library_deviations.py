@@ -123,6 +123,8 @@ def test_a_second_usage_is_refused_with_the_line_that_accepts_it(host: TokenHost
     key["accept_findings"].append(finding)
     assert run(host, key)
     assert not run(host, key)
+    with logged_in(host) as token:
+        token_key_match.prove_match(token.list_private_keys("web")[0])
 
 
 @pytest.mark.parametrize("host", ["nethsm"], indirect=True)

@@ -189,10 +189,8 @@ def test_what_opencryptoki_cannot_do(
     assert "never" not in host.seen()
 
 
-@pytest.mark.parametrize(
-    "options", [SIGNING, OPENING, {}, {"algorithm": "x25519"}, {**SIGNING, "algorithm": "ec-p256"}]
-)
-def test_a_tpm_makes_no_key_for_one_use_only(options: dict, tpm: tokens.Store, tmp_path: Path) -> None:
+@pytest.mark.parametrize("options", [{}, {"algorithm": "x25519"}])
+def test_a_tpm_generates_no_key_for_key_agreement(options: dict, tpm: tokens.Store, tmp_path: Path) -> None:
     host = TokenHost(tpm, "ops", tmp_path / "state")
     refused = summarize(host.run(host.key("never", **options)))
     assert refused[0] == "AlgorithmError" and "choose another algorithm or another token" in refused[1]

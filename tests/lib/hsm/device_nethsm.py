@@ -161,6 +161,11 @@ class NetHsm(device_server.StandIn):
 
     def _decrypt(self, name: str, body: bytes) -> Response:
         wanted = json.loads(body)
+        if wanted["mode"] == "RAW":  # the API's mechanism RSA_Decryption_RAW
+            ciphertext = b64decode(wanted["encrypted"])
+            numbers = self.objects[name].private.private_numbers()
+            block = pow(int.from_bytes(ciphertext, "big"), numbers.d, numbers.public_numbers.n)
+            return Response(200, {"decrypted": _encode(block.to_bytes(len(ciphertext), "big"))})
         scheme: padding.AsymmetricPadding
         if wanted["mode"] == "PKCS1":
             scheme = padding.PKCS1v15()

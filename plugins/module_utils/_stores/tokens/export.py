@@ -167,9 +167,10 @@ class DestinationTokens:
             if finding.outcome == probe.FAILS and finding.name not in spec.item["accept_findings"]:
                 reasons.append(f"{finding.name} ({finding.detail})")
         if reasons:
+            line = probe.format_acceptance(spec.item["accept_findings"], findings)
             raise UnsafeTokenRefused(
                 f"the token does not enforce the protections that a signing key requires: {'; '.join(reasons)}. Give "
-                "the owner another token, or accept these findings by name with accept_findings"
+                f"the owner another token, or accept this with {line}"
             )
 
     def write(self, spec: ExportSpec, source: SourceKey, key: PrivateKey) -> None:

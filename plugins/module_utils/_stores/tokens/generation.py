@@ -311,6 +311,7 @@ class TokenStorage(GeneratingStore):
             key_pairs.check_token_can_generate(token.token, spec.new_algorithm)
             generation_checks.check_label_and_id(token, get_options(spec).uri)
             generation_checks.check_can_archive(token, spec)
+            key_pairs.check_single_usage(token.token, spec.new_algorithm, spec.usage, get_options(spec).accept_findings)
             if token.capabilities.has_session_keys and spec.usage not in NONSIGNING:
                 self._check_probe_findings(token, spec)
 
@@ -338,10 +339,10 @@ class TokenStorage(GeneratingStore):
             if finding.outcome == probe.FAILS and finding.name not in get_options(spec).accept_findings:
                 failures.append(f"{finding.name} ({finding.detail})")
         if failures:
+            line = probe.format_acceptance(get_options(spec).accept_findings, self._probe_findings[token.facts])
             raise UnsafeTokenRefused(
                 f"the token {token.facts.label!r} does not enforce the protections that a signing key requires: "
-                f"{'; '.join(failures)}. Put signing keys on another token, or accept these findings by name with "
-                "accept_findings"
+                f"{'; '.join(failures)}. Put signing keys on another token, or accept this with {line}"
             )
 
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:

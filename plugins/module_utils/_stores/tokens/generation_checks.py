@@ -28,8 +28,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.ge
     get_options,
     get_pair,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
+    deviations,
+    objects,
+    probe,
+    renaming,
+    templates,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, renaming, templates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
@@ -58,12 +64,12 @@ def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken
     elif options.unwrap and is_archived:
         unwraps = None  # it may have been recovered without the option, which causes only a warning
 
-    attributes = get_pair(existing).private.attributes
-    if token.facts.manufacturer == "piv_II" and spec.usage not in NONSIGNING:
-        # OpenSC adds DECRYPT to a PIV card's RSA signing keys. SIGN is still required, so the key is never archived.
-        attributes = {**attributes, "decrypt": False}
-
+    attributes = templates.excuse_decryption(get_pair(existing).private, spec.usage, options.accept_findings)
     faults = templates.find_faults(attributes, spec.usage, extractable, unwraps, options.sealed)
+    is_dual_use = attributes.get("sign") and attributes.get("decrypt")
+    if is_dual_use and spec.usage not in NONSIGNING and deviations.find(token.token).generates_dual_use_rsa:
+        line = probe.format_acceptance(options.accept_findings, [probe.DUAL_USE_RSA])
+        faults.append(f"{probe.DUAL_USE_RSA.detail}, which you can accept with {line}")
     if spec.usage == "certificate_signing" and attributes.get("extractable") and not options.allows_backup:
         faults.append(f"an extractable CA key needs {vendor_backup.SETTINGS}")
     if spec.usage in NONSIGNING and extractable and attributes.get("extractable") is False:
