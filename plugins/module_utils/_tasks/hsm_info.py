@@ -82,8 +82,6 @@ def _inspect_item(
         notes_dir: The state directory in which test keys are noted, or None to write nothing.
     """
     library = libraries.load(str(token_uri.module_path))
-    if item["probe"] and calls.can_copy_objects(str(token_uri.module_path)):
-        notes_dir = None  # Such a token drops the test keys with the session.
     parts = {part: getattr(token_uri, part) for part in TOKEN_PARTS}
     tokens = [libraries.find(library, parts)] if any(parts.values()) else libraries.list_tokens(library)
     path = str(token_uri.module_path)
