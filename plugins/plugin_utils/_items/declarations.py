@@ -20,8 +20,6 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Any, cast
 
-from ansible.module_utils.parsing.convert_bool import boolean
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -130,7 +128,12 @@ class Declaration:
     @property
     def allows_memory(self) -> bool:
         """Whether the item turns ``through_memory`` on."""
-        return bool(boolean(str(self.options.get("through_memory")), strict=False))
+        spec = {"through_memory": _options.KEY_ON_TOKEN["through_memory"]}
+        try:
+            values, _warnings = typed.read(spec, {"through_memory": self.options.get("through_memory", False)})
+        except OptionError:
+            return False  # the modules refuse the item
+        return values.get("through_memory") is True
 
     @property
     def is_archived(self) -> bool:
