@@ -8,11 +8,14 @@ from __future__ import annotations
 
 import hashlib
 import importlib
+import os
+import re
 import shutil
 import sys
 
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
 from faults import durable_steps
 from guarded.bench import Bench
 from hsm.devices import DeviceHost
@@ -39,13 +42,18 @@ with pkcs11.lib(asked["library"]).get_token(token_label=asked["token"]).open(use
 """
 
 
+def _encode(public_key) -> bytes:
+    return public_key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+
+
 def _identify(public_key) -> str:
-    encoding = (serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
-    return hashlib.sha256(public_key.public_bytes(*encoding)).hexdigest()[:ID_DIGITS]
+    return hashlib.sha256(_encode(public_key)).hexdigest()[:ID_DIGITS]
 
 
 class Devices(Files):
     """The key ``mail`` and its certificate on a device, whose own files are outside the bench's directory."""
+
+    writes = ()  # The other stores cover the kills after writes to files and the vault.
 
     def __init__(self, bench: Bench, host: TokenHost, algorithm: str, options: dict) -> None:
         super().__init__(bench)
@@ -88,6 +96,29 @@ class Devices(Files):
         assert certified == keys, (certified, keys)
         if "mail" in dict(keys):
             assert dict(certificates)["mail"] == x509.load_pem_x509_certificate(self.bench.certificate.read_bytes())
+
+    def check_decrypts(self, certificate: bytes) -> None:
+        """Have pkcs11-tool compute a secret that only the holder of the certified key can."""
+        public_key = x509.load_pem_x509_certificate(certificate).public_key()
+        if isinstance(public_key, rsa.RSAPublicKey):
+            secret = os.urandom(32)
+            message = public_key.encrypt(secret, padding.PKCS1v15())
+            operation = ["--decrypt", "--mechanism", "RSA-PKCS"]
+        else:
+            sender = ec.generate_private_key(public_key.curve)
+            secret = sender.exchange(ec.ECDH(), public_key)
+            message = _encode(sender.public_key())
+            operation = ["--derive", "--mechanism", "ECDH1-DERIVE"]
+        listing = self.host.tool("--list-objects", "--type", "privkey").stdout
+        (object_id,) = re.findall(r"label: +mail\s+ID: +([0-9a-f]+)", listing)
+        source = self.host.store.folder / "message"
+        output = self.host.store.folder / "secret"
+        source.write_bytes(message)
+        result = self.host.tool(
+            *operation, "--id", object_id, "--input-file", str(source), "--output-file", str(output)
+        )
+        assert result.returncode == 0, result.stderr
+        assert output.read_bytes() == secret
 
     def save(self) -> None:
         if isinstance(self.host, DeviceHost):

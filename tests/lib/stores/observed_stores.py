@@ -12,6 +12,7 @@ import re
 from pathlib import Path
 
 from cryptography.hazmat.primitives import serialization
+from faults import durable_steps
 from guarded.bench import Bench
 from hsm import tokens
 from simulation import age_format
@@ -37,11 +38,13 @@ class Files:
     Attributes:
         item: The options that name a key in the store.
         libraries: The PKCS#11 libraries whose writes are durable steps.
+        writes: The Python functions whose calls are durable steps.
     """
 
     has_certificates = True
     algorithm = "ec-p256"
     libraries: tuple[str, ...] = ()
+    writes = durable_steps.DURABLE_WRITES
 
     def __init__(self, bench: Bench) -> None:
         self.bench = bench

@@ -23,6 +23,7 @@ from stores import toy_store
 from stores.observed_devices import Devices
 from stores.observed_stores import ID_DIGITS, AgeIdentities, Files, Tokens, Toys
 
+from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import InspectingStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import contract
@@ -43,6 +44,7 @@ STRIDES = [
 ]
 
 THROUGH_MEMORY = {"through_memory": True}
+ALSO_DECRYPTS = {"accept_findings": ["signing_key_does_not_decrypt"]}
 #: What each device can do, with the options that it needs.
 DEVICE_CASES = [
     pytest.param(devices.yubihsm, "authentication", "ec-p256", {}, id="yubihsm-ec-signing"),
@@ -50,7 +52,7 @@ DEVICE_CASES = [
     pytest.param(devices.yubihsm, "key_agreement", "ec-p256", THROUGH_MEMORY, id="yubihsm-ec-decryption"),
     pytest.param(devices.yubihsm, "key_transport", "rsa-2048", THROUGH_MEMORY, id="yubihsm-rsa-decryption"),
     pytest.param(devices.nethsm, "authentication", "ec-p256", {}, id="nethsm-ec-signing"),
-    pytest.param(devices.nethsm, "authentication", "rsa-2048", {}, id="nethsm-rsa-signing"),
+    pytest.param(devices.nethsm, "authentication", "rsa-2048", ALSO_DECRYPTS, id="nethsm-rsa-signing"),
     pytest.param(devices.nethsm, "key_transport", "rsa-2048", THROUGH_MEMORY, id="nethsm-rsa-decryption"),
     pytest.param(devices.tpm, "authentication", "ec-p256", {}, id="tpm-ec-signing"),
 ]
@@ -70,13 +72,6 @@ class Lifecycle:
             request = {"path": str(self.bench.csr), "subject": "CN=mail", "extended_key_usage": [purpose]}
             self.item.update(request=request, certificate=str(self.bench.certificate), issuer=self.bench.issuer)
         self.options = {"keys": [self.item], **self.bench.archiving}
-
-    def complete(self) -> None:
-        """Go through all stages."""
-        key_id = self.rotate(self.generate())
-        self.remove(key_id)
-        if self.decrypts:
-            self.recover(key_id)
 
     def generate(self) -> str:
         """Generate, archive and certify the key, and return its ID."""
@@ -114,6 +109,14 @@ class Lifecycle:
 
         self._run("rotated_keys", {**self.options, "key_ids": [old_id]}, check_killed, check_done)
         return self._read_key_id()
+
+    def renew(self, key_id: str) -> None:
+        """Give the key in use a new certificate."""
+        before = self.bench.certificate.read_bytes()
+        (item,) = key_options([self.item], "key_certificate", self.bench.issuer)
+        self.store.run("key_certificate", keys=[{**item, "renew": True}])
+        assert self.bench.certificate.read_bytes() != before
+        self._check_usable(key_id[:ID_DIGITS])
 
     def remove(self, key_id: str) -> None:
         """Remove the key in use. An age identity file is one item, so its predecessors go with it."""
@@ -161,7 +164,9 @@ class Lifecycle:
         self.store.save()
         run_task = functools.partial(self.bench.succeed, action, **options)
         for number in itertools.count(1, self.stride):
-            was_killed = durable_steps.run_until_step(run_task, number, libraries=self.store.libraries).was_killed
+            was_killed = durable_steps.run_until_step(
+                run_task, number, self.store.writes, self.store.libraries
+            ).was_killed
             if was_killed:
                 print(f"killed after step {number}")
                 check_killed()
@@ -220,7 +225,11 @@ def _bench(tmp_path: Path, monkeypatch, people):
 @pytest.mark.parametrize(("kind", "usage"), CASES)
 def test_the_lifecycle(bench, kind, usage, stride):
     with toy_store.registered():
-        Lifecycle(kind(bench), usage, stride).complete()
+        lifecycle = Lifecycle(kind(bench), usage, stride)
+        key_id = lifecycle.rotate(lifecycle.generate())
+        lifecycle.remove(key_id)
+        if lifecycle.decrypts:
+            lifecycle.recover(key_id)
 
 
 @pytest.mark.system
@@ -229,7 +238,15 @@ def test_the_lifecycle(bench, kind, usage, stride):
 @pytest.mark.parametrize(("start_device", "usage", "algorithm", "options"), DEVICE_CASES)
 def test_the_lifecycle_on_a_device(bench, tmp_path, start_device, usage, algorithm, options, stride):
     with start_device(tmp_path / "device") as host:
-        Lifecycle(Devices(bench, host, algorithm, options), usage, stride).complete()
+        store = Devices(bench, host, algorithm, options)
+        lifecycle = Lifecycle(store, usage, stride)
+        key_id = lifecycle.rotate(lifecycle.generate())
+        lifecycle.renew(key_id)
+        certificate = bench.certificate.read_bytes()
+        lifecycle.remove(key_id)
+        if lifecycle.decrypts:
+            lifecycle.recover(key_id)
+            store.check_decrypts(certificate)
 
 
 def test_one_class_can_implement_every_protocol():
