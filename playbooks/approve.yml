@@ -8,7 +8,7 @@
 # and sends back NAME.approval, which is written to the same directory.
 # The keys default to those that the playbook enrol generated. keyops_agent_encryption_key, keyops_agent_signing_key and, for keys
 # archived from tokens, keyops_agent_wrapping_key override them; keys on a smart card are pkcs11: URIs.
-# keyops_agent_allow_file: true allows keys from tokens to be recovered into files.
+# keyops_agent_allow_file: true allows keys from tokens to be recovered into files, or through a host's memory.
 # The agent confirms by typing the first eight characters of the request ID, so nothing is released without a terminal.
 # keyops_approve_without_asking: true is for tests.
 - name: Require localhost within the limit

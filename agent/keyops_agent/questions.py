@@ -149,7 +149,10 @@ def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question
         _list_alarms(vault, request.key_ids),
         "Once a quorum has approved, that host can decrypt everything that was encrypted to these keys.",
     ]
-    if any(revision.wrapping and not request.is_for_token(revision.key_id) for revision in revisions):
+    exposed_ids = [item.key_id for item in revisions if item.wrapping and not request.is_for_token(item.key_id)]
+    if any(map(request.is_for_import, exposed_ids)):
+        lines.append("WARNING: a key from a hardware token would pass through memory. That needs --allow-file.")
+    if not all(map(request.is_for_import, exposed_ids)):
         lines.append("WARNING: a key from a hardware token would go into a file. That needs --allow-file.")
     if step.reason:
         lines.append(f"WARNING: this request is reported to be against the policy: {escape_controls(step.reason)}.")

@@ -125,6 +125,15 @@ options:
       group:
         description: Group of the files.
         type: str
+  recovery_groups:
+    description:
+      - The current recovery groups, in the same format as for M(keyops.lifecycle.key_archive).
+      - If a key was requested with C(through_memory) and its archive has other groups, it is sealed to these, even if
+        its token still has it. The next run of M(keyops.lifecycle.key_archive) stores the result.
+    type: list
+    elements: dict
+    default: []
+    version_added: 1.3.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
   - keyops.lifecycle.options.letters
@@ -241,6 +250,7 @@ ARGUMENT_SPEC = {
     **_options.LETTERS,
     "request_id": {"type": "str", "required": True},
     **_options.RECOVERED_KEYS,
+    **_options.CURRENT_GROUPS,
     "into": {
         "type": "dict",
         "options": {

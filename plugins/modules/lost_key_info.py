@@ -94,6 +94,11 @@ options:
             type: bool
             default: false
             version_added: 1.2.0
+          through_memory:
+            description: Ignored, so that the items of M(keyops.lifecycle.recovery_request) are accepted.
+            type: bool
+            default: false
+            version_added: 1.3.0
       all:
         description: Every key of O(key_owner).
         type: bool

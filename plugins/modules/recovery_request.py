@@ -75,6 +75,11 @@ options:
         description: As O(keys[].extractable), for the same keys as the PIN.
         type: bool
         default: false
+      through_memory:
+        description: As O(keys[].through_memory), for the same keys as the PIN.
+        type: bool
+        default: false
+        version_added: 1.3.0
       key_id:
         description: Ignored, so that items in the form of O(keys) are accepted.
         type: str

@@ -54,6 +54,10 @@ SAFE = {
             "writes the same keys under a new passphrase, and commits before it removes the copies"
         ),
     },
+    "module_utils/_archiving/presealed_keys.py": {
+        "remove": "the ciphertext of a key that is archived, destroyed with a permit, or was never on its token",
+        "write": "the same key, sealed to newer groups",
+    },
     "module_utils/_ca/ca_records.py": {"Records.add_revocations": OWN_NAME, "Records.mark_notes_compared": OWN_NAME},
     "module_utils/_ca/crl.py": {"Crl.write": OWN_NAME},
     "module_utils/_ca/revocation_index.py": {"update": OWN_NAME},
@@ -107,7 +111,11 @@ SAFE = {
         "TokenStorage._install_draft": STATE,
         "TokenStorage.find_existing_keys": FRAGMENT,
     },
-    "module_utils/_stores/tokens/installation.py": {"TokenTargets._write": FRAGMENT, "_test_unwrapping": NEW_OBJECT},
+    "module_utils/_stores/tokens/memory_keys.py": {"import_key": NEW_OBJECT},
+    "module_utils/_stores/tokens/installation.py": {
+        "TokenTargets._remove_fragments": FRAGMENT,
+        "_test_unwrapping": NEW_OBJECT,
+    },
     "module_utils/_key_recovery/recovered_certificates.py": {
         "write": "refuses a file that holds anything but certificates of the key"
     },

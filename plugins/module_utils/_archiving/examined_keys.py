@@ -27,7 +27,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
+    KeyItem,
+    Options,
+    PresealedFacts,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import Findings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import (
@@ -52,6 +56,8 @@ class ExaminedKey:
         wrap_error: Why the store does not wrap the key again. The key has a receipt, so only the controller knows
             whether that is needed.
         lost: Whether the key is missing although an archived key is expected at its location.
+        presealed: The sealed form from before the key's import. With it, a key needs no receipt for ``wrap_error``.
+        needs_import: Whether its store releases no key at all.
     """
 
     item: KeyItem = field(repr=False)
@@ -61,6 +67,8 @@ class ExaminedKey:
     refusal: KeyopsError | None = None
     wrap_error: KeyopsError | None = None
     lost: bool = False
+    presealed: PresealedFacts | None = None
+    needs_import: bool = False
 
 
 def examine_keys(
@@ -178,9 +186,11 @@ def _check_sealable(key: ExaminedKey, stores: OpenStores) -> ExaminedKey:
     try:
         stores.get(key.item).require_sealable(key.item)
     except NotWrappable as refusal:
-        if key.receipt is None:
+        key = replace(key, needs_import=not stores.get(key.item).can_release_keys(key.item))
+        presealed = stores.get(key.item).find_presealed(key.item)
+        if key.receipt is None and presealed is None:
             return replace(key, usage=None, refusal=refusal)
-        return replace(key, wrap_error=refusal)
+        return replace(key, wrap_error=refusal, presealed=presealed)
     return key
 
 

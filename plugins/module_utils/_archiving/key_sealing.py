@@ -12,16 +12,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examin
     examine_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import OpenStores, SealingJob
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotWrappable, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup, SealedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import encode_sealed_key, seal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 
 
 def run(task: HostTask[protocol.Options], stores: OpenStores) -> FlowResult[protocol.SealReply, None]:
@@ -38,14 +38,19 @@ def run(task: HostTask[protocol.Options], stores: OpenStores) -> FlowResult[prot
     if set(requested) != set(challenges):
         raise StateError("a key was replaced while it was being archived: run again")
 
-    sealed = {}
+    answers_only = request.get("answers_only", False)
+    reply = protocol.SealReply(sealed={})
     for key_id, key in requested.items():
-        if key.refusal:  # the evidence may have changed since the first step
+        is_harmless = answers_only and isinstance(key.refusal, NotWrappable)
+        if key.refusal and not is_harmless:  # the evidence may have changed since the first step
             raise key.refusal
         key_owner = key.item["key_owner"] or task.params["key_owner"]
         job = SealingJob(key.item, key_id, str(key.usage), key_owner, groups, challenges[key_id])
-        sealed[key_id] = stores.get(key.item).seal(job)
-    return FlowResult(False, [], relay=protocol.SealReply(sealed=sealed))
+        if answers_only:
+            reply.setdefault("answers", {})[key_id] = stores.get(key.item).prove_possession(job)
+        else:
+            reply["sealed"][key_id] = stores.get(key.item).seal(job)
+    return FlowResult(False, [], relay=reply)
 
 
 def seal_loaded_key(
@@ -59,23 +64,3 @@ def seal_loaded_key(
     """Answer the proof-of-possession challenge, and encrypt a validated, archivable key to the recovery groups."""
     answer = possession.answer_challenge(private_key, key.facts.key_id, challenge)
     return encode_sealed_key(seal(key, usage, key_owner, groups), answer)
-
-
-def encode_sealed_key(key: SealedKey, answer: str) -> protocol.RelayedKey:
-    """Encode an encrypted key, its secret shares and its proof of possession (``answer``) for the controller."""
-    groups: list[protocol.RelayedGroup] = []
-    for group in key.groups:
-        shares: list[protocol.RelayedShare] = []
-        for share in group.shares:
-            shares.append({"share_digest": share.share_digest, "message": canonical.encode_base64(share.message)})
-        groups.append({"kek_id": group.kek_id, "shares": shares})
-
-    return {
-        "key_id": key.key_id,
-        "usage": key.usage,
-        "digest": key.digest,
-        "message": canonical.encode_base64(key.message),
-        "groups": groups,
-        "possession": answer,
-        "wrapping": key.wrapping,
-    }

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
@@ -23,4 +24,6 @@ def store_receipts(task: HostTask[StateDirOptions]) -> FlowResult[None, None]:
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     request = task.read_relay(protocol.RECEIPT)
     _receipts.write_receipts(state_dir, [Receipt(**receipt) for receipt in request["receipts"]])
+    for receipt in request["receipts"]:
+        presealed_keys.remove_if_archived(state_dir, receipt["key_id"], receipt["sealed_key"])
     return FlowResult(True, [])

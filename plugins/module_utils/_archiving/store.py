@@ -15,7 +15,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, Options, RelayedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
+    KeyItem,
+    Options,
+    PresealedFacts,
+    RelayedKey,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, group_by_kind
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import Findings
@@ -67,6 +72,18 @@ class SealingStore(Protocol):
     def require_sealable(self, item: KeyItem) -> None:
         """Raise NotWrappable if the store does not release an existing key."""
         return
+
+    def can_release_keys(self, item: KeyItem) -> bool:
+        """Return whether any key at the item's location could be sealed."""
+        return True
+
+    def find_presealed(self, item: KeyItem) -> PresealedFacts | None:
+        """Describe the sealed form that ``seal`` returns for a key that the store does not release, if it has one."""
+        return None
+
+    def prove_possession(self, job: SealingJob) -> str:
+        """Answer a key's challenge. A store overrides this if it has keys that it does not release."""
+        return self.seal(job)["possession"]
 
     def load_unsealable_key(self, item: KeyItem) -> object:
         """Return a refused signing key as an object that signs, for the signing register; None if it cannot sign."""

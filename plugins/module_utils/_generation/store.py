@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem, StoreDetails
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import StoreKind
 
@@ -32,6 +33,8 @@ class KeySpec:
         has_lost_key: Set by a store that knows that an archived key is missing at this location.
         details: Set by a store whose result rows have further members: their values for a new key.
         store_options: Set by a store for its own use.
+        presealing: How to seal a new key that the store will not release later.
+        is_archived_next: The task fails unless a new key can be archived.
     """
 
     key: str
@@ -53,6 +56,8 @@ class KeySpec:
     has_lost_key: bool = False
     details: StoreDetails = field(default_factory=StoreDetails, compare=False)
     store_options: object = field(default=None, repr=False, compare=False)
+    presealing: Presealing | None = field(default=None, repr=False, compare=False)
+    is_archived_next: bool = False
 
     @property
     def new_algorithm(self) -> str:

@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.st
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import in_memory_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import RecoveredKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.pending_requests import PendingRecovery
@@ -27,6 +28,7 @@ class KeyToInstall:
         certificates: The DER certificate and chain that go into the key's own file, if any.
         is_in_use: Whether it must become the key in use, in a store with several keys for each item.
         predecessors: The IDs of the keys that it has succeeded. In such a store, it takes over from any of them.
+        presealing: How to seal it again, if the store will not release it later. The store may already have the key.
     """
 
     item: KeyItem = field(repr=False)
@@ -34,6 +36,7 @@ class KeyToInstall:
     certificates: tuple[bytes, ...] = field(repr=False)
     is_in_use: bool
     predecessors: tuple[str, ...] = ()
+    presealing: Presealing | None = field(default=None, repr=False)
 
     @property
     def plaintext(self) -> PrivateKey:

@@ -57,6 +57,14 @@ class RecoveryGroupOptions(TypedDict):
     minimum_threshold: int
 
 
+class Presealing(TypedDict):
+    """How the host seals keys that it is about to import into a token (_archiving/presealed_keys.py)."""
+
+    recovery_groups: list[GroupOption]
+    #: By key reference.
+    owners: dict[str, str]
+
+
 class ExistingKeyItem(TypedDict):
     """The members of an item of ``keys`` that locate and decrypt a key."""
 

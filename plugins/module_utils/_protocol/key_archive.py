@@ -92,7 +92,19 @@ class UnmarkedRefusal(TypedDict, total=False):
     without_mark: str  # the class of the refusal that remains without those attributes, or empty
 
 
-class FactsRow(UnmarkedRefusal):
+class PresealedFacts(TypedDict):
+    """The digests of a sealed key that waits on the host, and of the owner and groups that it is for."""
+
+    sealed_key: str
+    settings: str
+
+
+class _OptionalRowFacts(TypedDict, total=False):
+    presealed: PresealedFacts
+    needs_import: bool  # with ``stays_inside``: the token cannot wrap any key
+
+
+class FactsRow(UnmarkedRefusal, _OptionalRowFacts):
     """The host's facts about one key. Those of the key itself are None if it does not exist."""
 
     key: str
@@ -145,7 +157,12 @@ class FactsReply(_OptionalFacts):
     heads: list[tuple[int, str]]  # the event numbers and digests in receipts; JSON turns each pair into a list
 
 
-class SealRequest(TypedDict):
+class _OptionalSealRequest(TypedDict, total=False):
+    #: Only answer the challenges, because the vault has the sealed keys.
+    answers_only: bool
+
+
+class SealRequest(_OptionalSealRequest):
     """The keys to seal."""
 
     challenges: dict[str, Challenge]  # by key ID
@@ -178,7 +195,12 @@ class RelayedKey(TypedDict):
     wrapping: str
 
 
-class SealReply(TypedDict):
+class _OptionalSealReply(TypedDict, total=False):
+    #: For ``answers_only``, by key ID.
+    answers: dict[str, str]
+
+
+class SealReply(_OptionalSealReply):
     """The sealed keys, by key ID."""
 
     sealed: dict[str, RelayedKey]

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from typing import TypedDict
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
     ExistingKeyItem,
     LogHead,
     PolicyOptions,
+    Presealing,
     StateDirOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
@@ -54,6 +55,7 @@ class Options(StateDirOptions, PolicyOptions):
     request_id: str
     keys: list[KeyItem] | None
     into: IntoOption | None
+    recovery_groups: list[dict[str, Any]]
 
 
 class DiskKeys(TypedDict):
@@ -77,6 +79,8 @@ class _OptionalRequest(TypedDict, total=False):
     describe_files: bool
     #: By the ID of an age identity, the IDs of those that it has succeeded on any host.
     predecessors: dict[str, list[str]]
+    #: For the keys on tokens whose archives have other recovery groups.
+    presealing: Presealing
 
 
 class RecoverRequest(KeysRequest, DiskKeys, _OptionalRequest):

@@ -26,6 +26,7 @@ class SelectedKey(TypedDict):
     key: str | None
     pin: str | None
     extractable: bool
+    through_memory: bool
 
 
 class Selection(TypedDict):

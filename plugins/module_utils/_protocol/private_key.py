@@ -10,6 +10,7 @@ from typing import Any, Literal, TypedDict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
     ExistingKeyItem,
     PolicyOptions,
+    Presealing,
     StateDirOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
@@ -51,6 +52,7 @@ class Options(StateDirOptions, PolicyOptions):
     """The module's options."""
 
     recovery_groups: list[dict[str, Any]]
+    key_owner: str | None
     keys: list[KeyItem]
 
 
@@ -116,6 +118,10 @@ class ProvisionRequest(TypedDict, total=False):
     banned: list[str]
     #: For the step ``confirmed``: those of the ``undecided`` keys that the vault knows to have been in use.
     used: list[str]
+    #: For the keys with ``through_memory``. None is generated in memory without it.
+    presealing: Presealing
+    #: The locations on tokens whose keys this task archives next. No key is generated there that cannot be archived.
+    to_archive: list[str]
 
 
 class ProvisionReply(TypedDict, total=False):

@@ -28,6 +28,7 @@ class PinItem(TypedDict):
     key: str | None
     pin: str | None
     extractable: bool
+    through_memory: bool
 
 
 class Options(StateDirOptions, PolicyOptions):

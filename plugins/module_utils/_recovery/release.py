@@ -234,6 +234,12 @@ def _reencrypt_session_key(share: Share, keys: AgentKeys, request: RecoveryReque
     # Imported here, because it is not needed for keys from files.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 
+    if request.is_for_import(share.key_id) and not keys.allow_file:
+        raise FileNotAllowed(
+            f"key {share.key_id[:16]}... is from a token, where it was unreadable, but the request recovers it through "
+            "the host's memory: set allow_file: true only if your policy allows that, or ask for a request that "
+            "recovers it to a token that can unwrap keys"
+        )
     if not request.is_for_token(share.key_id) and not keys.allow_file:
         raise FileNotAllowed(
             f"key {share.key_id[:16]}... is from a token, where it was unreadable, but the request recovers it to a "

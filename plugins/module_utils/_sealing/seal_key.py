@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs8
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     cms_parts,
     cms_seal,
@@ -196,3 +197,23 @@ def _seal_share(
     share = Share(agent_id=agent.agent_id, values=values, wrapped=wrapped, **common)
     message = cms_seal.seal_to_certificate(share_text.dump(share), agent.encryption_certificate)
     return SealedShare(agent, share_text.hash_values(values), message)
+
+
+def encode_sealed_key(key: SealedKey, answer: str) -> protocol.RelayedKey:
+    """Encode an encrypted key, its secret shares and its proof of possession (``answer``) for the controller."""
+    groups: list[protocol.RelayedGroup] = []
+    for group in key.groups:
+        shares: list[protocol.RelayedShare] = []
+        for share in group.shares:
+            shares.append({"share_digest": share.share_digest, "message": canonical.encode_base64(share.message)})
+        groups.append({"kek_id": group.kek_id, "shares": shares})
+
+    return {
+        "key_id": key.key_id,
+        "usage": key.usage,
+        "digest": key.digest,
+        "message": canonical.encode_base64(key.message),
+        "groups": groups,
+        "possession": answer,
+        "wrapping": key.wrapping,
+    }

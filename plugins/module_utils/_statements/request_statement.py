@@ -40,6 +40,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
 
 _HASHES = ("sha256", "sha1")
+#: The ``token_key_hash`` of a request whose token imports the keys, and therefore has no ephemeral key.
+NO_UNWRAPPING = "none"
 
 
 @dataclass(frozen=True)
@@ -56,8 +58,8 @@ class RecoveryRequest(Statement):
         places: For each key ID, in the same order, the destination path or PKCS#11 URI; an empty string if the
             requester gave none. If the tuple is empty, every key is recovered to a file.
         token_key: The DER SubjectPublicKeyInfo of the ephemeral RSA key in the destination token; empty if no key is
-            recovered to a token.
-        token_key_hash: The OAEP hash (``sha256`` or ``sha1``) that this token supports.
+            unwrapped in a token.
+        token_key_hash: The OAEP hash (``sha256`` or ``sha1``) that this token supports, or NO_UNWRAPPING.
         post_quantum_key: The DER SubjectPublicKeyInfo of the ephemeral ML-KEM key that the controller generated, or
             empty.
     """
@@ -86,8 +88,12 @@ class RecoveryRequest(Statement):
         return locations.get(key_id, "")
 
     def is_for_token(self, key_id: str) -> bool:
-        """Return whether a key is to be recovered to a PKCS#11 token rather than to a file."""
-        return _denotes_token(self.get_destination(key_id))
+        """Return whether a key is unwrapped inside a PKCS#11 token, rather than decrypted in the host's memory."""
+        return _denotes_token(self.get_destination(key_id)) and not self.is_for_import(key_id)
+
+    def is_for_import(self, key_id: str) -> bool:
+        """Return whether a key is decrypted in the host's memory, and then imported into a token."""
+        return _denotes_token(self.get_destination(key_id)) and self.token_key_hash == NO_UNWRAPPING
 
     def choose_version(self) -> int:
         """Return the format version: 3 with an ML-KEM key, 2 with destinations for the keys, and otherwise 1."""
@@ -128,12 +134,14 @@ class RecoveryRequest(Statement):
                 check_name(location, "a key location", max_length=1000)
 
         uses_token = any(_denotes_token(location) for location in self.places)
-        if uses_token != bool(self.token_key):
+        is_import = uses_token and self.token_key_hash == NO_UNWRAPPING
+        is_unwrapped = uses_token and not is_import
+        if is_unwrapped != bool(self.token_key):
             raise FormatError(
                 "request: a token's ephemeral key is required for recovery to a token, and forbidden otherwise"
             )
         allowed_hashes = _HASHES if self.token_key else ("",)
-        if self.token_key_hash not in allowed_hashes:
+        if self.token_key_hash not in allowed_hashes and not is_import:
             raise FormatError("request: the token's OAEP hash is unknown")
 
         if version == 3 and not self.post_quantum_key:

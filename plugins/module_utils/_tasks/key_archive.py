@@ -204,6 +204,10 @@ def build_facts_row(key: ExaminedKey) -> protocol.FactsRow:
     row["algorithm"] = facts.algorithm
     row["container"] = facts.container
     row["public_key"] = canonical.encode_base64(facts.public_key)
+    if key.needs_import:
+        row["needs_import"] = True
+    if key.presealed:
+        row["presealed"] = key.presealed
     if key.refusal:
         row["signing_usage"] = explicit_usage.find_explicit_usage(key.evidence)
     return {**row, **_describe_remaining_refusal(key)}

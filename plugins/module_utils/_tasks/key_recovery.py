@@ -165,7 +165,8 @@ def _recover(
 
     recovered: dict[str, approved_keys.RecoveredKey] = {}
     refused: dict[str, KeyopsError] = {}
-    missing = [target for target in targets if not target.present]
+    resealed_ids = _list_keys_to_seal_again(task, state_dir)
+    missing = [target for target in targets if not target.present or target.key_id in resealed_ids]
     if missing:
         recovered, refused = _decrypt_missing_keys(state_dir, task, missing)
     if refused and len(refused) == len(targets):
@@ -207,6 +208,16 @@ def _recover(
     return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings + chains.warnings)
 
 
+def _list_keys_to_seal_again(task: HostTask[protocol.Options], state_dir: str) -> set[str]:
+    """Return the IDs of the keys that an open request brings into memory, and that need other recovery groups."""
+    presealing = task.read_relay(protocol.RECOVER).get("presealing")
+    pending = pending_requests.find(state_dir, task.params["request_id"]) if presealing else None
+    if presealing is None or pending is None:
+        return set()
+    key_ids = {item["key_id"] for item in _list_items(task) if item["key"] in presealing["owners"]}
+    return set(filter(pending.request.is_for_import, key_ids)).difference(pending.recovered)
+
+
 def _install(
     targets: list[_KeyTarget],
     recovered: Mapping[str, approved_keys.RecoveredKey],
@@ -225,6 +236,7 @@ def _install(
             certificates[key_id].bundled,
             is_in_use=key_id in relay["in_use"],
             predecessors=tuple(relay.get("predecessors", {}).get(key_id, ())),
+            presealing=relay.get("presealing"),
         )
         keys_by_store.setdefault(target.store, []).append(key)
 

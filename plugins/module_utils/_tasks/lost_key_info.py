@@ -73,7 +73,7 @@ def _is_for_former_token(
         location = spellings.find_equivalent(destination, items_by_location)
         if location is None and spellings.choose(destination, items_by_location):
             return True
-        if location is not None and location in missing:
+        if location is not None and location in missing and not request.is_for_import(key_id):
             waiting.append({**items_by_location[location], "key_id": key_id})
     if not waiting:
         return False

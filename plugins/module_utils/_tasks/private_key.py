@@ -84,6 +84,10 @@ def _provision(
 
     expected_locations = set(request.get("belongs", ()))
     specs = _expand_specs(specs, stores, expected_locations)
+    if "to_archive" in request:
+        specs = [replace(spec, is_archived_next=spec.key in request["to_archive"]) for spec in specs]
+    if "presealing" in request:
+        specs = [replace(spec, presealing=request["presealing"]) for spec in specs]
     existing_keys = _find_keys(specs, stores)  # 2
     missing = [spec.key for spec, key in zip(specs, existing_keys) if key is None]
     receipts: list[Receipt] = []

@@ -31,6 +31,7 @@ class Deviations:
         refuses_private_data: C_CreateObject exists, but takes no private data object.
         relabelling: What C_SetAttributeValue does for a label, if that function exists.
         backs_up_only_extractable_keys: The vendor's backup omits keys that were created as unextractable.
+        derives_public_keys: A public key object comes with its private key, and cannot be created before it.
         omitted_attributes: The attributes that a key's template must not mention, whatever their value.
         omitted_certificate_attributes: The same for a certificate's template.
         assigns_no_id: A key pair that is generated without an ID gets none.
@@ -49,6 +50,7 @@ class Deviations:
     refuses_private_data: bool = False
     relabelling: Relabelling = "in_place"
     backs_up_only_extractable_keys: bool = False
+    derives_public_keys: bool = False
     omitted_attributes: tuple[str, ...] = ()
     omitted_certificate_attributes: tuple[str, ...] = ()
     assigns_no_id: bool = False
@@ -65,6 +67,7 @@ _KNOWN = {
     # github.com/Yubico/yubihsm-shell 2.6.0, pkcs11/
     "YubiHSM": Deviations(
         refuses_private_data=True,  # yubihsm_pkcs11.c, C_CreateObject
+        derives_public_keys=True,  # observed: the device stores a pair as one object
         relabelling="apparent",  # yubihsm_pkcs11.c, C_SetAttributeValue
         backs_up_only_extractable_keys=True,  # yubihsm_pkcs11.c: the capability exportable-under-wrap
         omitted_attributes=("UNWRAP",),  # yubihsm_pkcs11.c: before 2.7.2, even false asks for a wrap key
@@ -74,6 +77,7 @@ _KNOWN = {
     "NetHSM": Deviations(
         refuses_copies=True,  # api/object.rs
         refuses_private_data=True,  # backend/key.rs
+        derives_public_keys=True,  # observed: an import returns the public key's handle
         relabelling="by_id",  # api/object.rs
         truncates_batch_reads=True,  # api/object.rs
         has_constant_usage=True,  # backend/db/object.rs

@@ -1,18 +1,20 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Import a private key from a file into a token, usually the owner's card.
+"""Import a private key from a file or from memory into a token, such as the owner's card.
 
 The key is passed to the token in plaintext, on the machine that has its file: cards accept keys in this way, and few
 can unwrap them. The public key and the certificate are written first and the private key last, so the leftovers of a
 killed run are never mistaken for the key. Every attribute is set explicitly, read back and compared, and a key whose
 attributes differ is destroyed.
+
+An HSM that stores a pair as one object gets only the private key, and then the certificate.
 """
 
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
@@ -23,8 +25,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, templates, unwrapping
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_import_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
+    deviations,
+    objects,
+    templates,
+    unwrapping,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
+    describe_import_error,
+    token_errors,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrapping import NewKey
 
@@ -68,20 +78,23 @@ def write(session: Any, imported: KeyToImport) -> TokenObject:
         TokenMisbehaved: The token created the key with other attributes. The new objects are destroyed.
         TokenError: The token refuses or is full. The new objects are destroyed.
     """
+    known = deviations.find(session.token)
+    if known.relabelling == "by_id":  # any other ID would take the place of the label
+        imported = replace(imported, new=replace(imported.new, object_id=imported.new.label.encode()))
     new = imported.new
     created: list[Any] = []
     try:
-        public_handle = unwrapping._create_public_key(session, new)
-        created.append(public_handle)
-        if imported.certificate is not None:
-            template = build_certificate_template(imported.certificate, new.label, new.object_id)
-            certificate_handle = session.create_object(template)
-            created.append(certificate_handle)
+        if not known.derives_public_keys:
+            created.append(unwrapping._create_public_key(session, new))
+            created += _create_certificate(session, imported)
         private_handle = _create_private_key(session, imported)
         created.append(private_handle)
+        if known.derives_public_keys:
+            private_handle = created[-1] = _find_new_private_key(session, private_handle, new)
+            created += _create_certificate(session, imported)
 
         private = objects.read(private_handle, new.public_key)
-        templates.check(private, new.usage, new.extractable)
+        templates.check(private, new.usage, new.extractable, new.unwraps)
         return private
     except (PKCS11Error, TokenError, KeyUnreadable) as error:
         for handle in reversed(created):
@@ -101,6 +114,33 @@ def remove(session: Any, key: TokenObject) -> None:
         other.destroy()
 
 
+def find_public_key(session: Any, key: TokenObject) -> TokenObject | None:
+    """Return the public key object of an imported private key, or None."""
+    query = {Attribute.CLASS: ObjectClass.PUBLIC_KEY, Attribute.ID: bytes.fromhex(key.object_id)}
+    with token_errors(f"reading the public key of {key.label!r}"):
+        handles = list(session.get_objects(query))
+        return objects.read(handles[0], key.public_key) if handles else None
+
+
+def _find_new_private_key(session: Any, returned: Any, new: NewKey) -> Any:
+    """Return the handle of a private key that was just created. A library may have returned that of its public key."""
+    if returned[Attribute.CLASS] == ObjectClass.PRIVATE_KEY:
+        return returned
+    handles = list(session.get_objects({Attribute.CLASS: ObjectClass.PRIVATE_KEY, Attribute.ID: new.object_id}))
+    if len(handles) != 1:
+        raise TokenError(f"the token has {len(handles)} private keys with the ID of the imported key {new.label!r}")
+    return handles[0]
+
+
+def _create_certificate(session: Any, imported: KeyToImport) -> list[Any]:
+    """Create the key's certificate object, if it has one, and return the new handles."""
+    if imported.certificate is None:
+        return []
+    template = build_certificate_template(imported.certificate, imported.new.label, imported.new.object_id)
+    omitted = deviations.find(session.token).omitted_certificate_attributes
+    return [session.create_object(templates.omit_attributes(template, omitted))]
+
+
 def _create_private_key(session: Any, imported: KeyToImport) -> Any:
     """Create the private key object on the token and return its handle."""
     template = {
@@ -108,8 +148,9 @@ def _create_private_key(session: Any, imported: KeyToImport) -> Any:
         Attribute.LABEL: imported.new.label,
         Attribute.ID: imported.new.object_id,
         **_build_private_key_attributes(imported),
-        **templates.build_private_template(imported.new.usage, imported.new.extractable),
+        **templates.build_private_template(imported.new.usage, imported.new.extractable, unwraps=imported.new.unwraps),
     }
+    template = templates.omit_attributes(template, deviations.find(session.token).omitted_attributes)
     return templates.create_with_fallback(
         lambda omitted: session.create_object(templates.omit_attributes(template, omitted))
     )

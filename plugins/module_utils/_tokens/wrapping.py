@@ -183,7 +183,10 @@ class Wrapper:
         return self._recipients[public_key]
 
     def _build_not_wrappable_error(self, problem: str) -> NotWrappable:
-        return NotWrappable(f"the token {self._label!r} {problem}, so no key can be archived from it")
+        return NotWrappable(
+            f"the token {self._label!r} {problem}, so no key can be archived from it; a new key may work with "
+            "through_memory: true"
+        )
 
 
 def _wrap(session_key: Any, handle: Any, mechanism: Any) -> bytes:

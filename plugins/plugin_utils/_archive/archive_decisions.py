@@ -17,9 +17,13 @@ matches:
 3. A key is already archived if the archive in the host's receipt has the same owner, usage and groups, and all
    certificates. For a key that cannot be sealed again, only the agents' keys are compared, not their certificates.
 4. If this host's archive only lacks a certificate, it gets a new revision, and the key is not sealed again.
-5. A key is refused if it would have to be archived again, and its token no longer wraps it.
+5. A key is refused if it would have to be archived again, and its token no longer wraps it, unless the host
+   sealed it with these settings before importing it.
 6. An ML-KEM key is refused if a quorum of its new shares would lack the post-quantum layer.
 7. Any other key is sealed.
+
+Only one host can seal a key that was generated in memory. For the other hosts of a shared HSM, its first sealed key
+takes the place of the receipt in rule 3; they prove possession, and get a revision and a receipt of their own.
 
 If the handover to a new agent was declined, an archived key keeps its groups in rules 3 and 4. If it would be sealed
 again for another reason, it is refused.
@@ -27,12 +31,15 @@ again for another reason, it is refused.
 
 from __future__ import annotations
 
+import json
+import shlex
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_sign, is_kem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
@@ -50,6 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibilit
     check_declared_usage,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import layered_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_origins import was_generated_in_memory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import RecordProblem
@@ -97,6 +105,7 @@ class ArchiveSpec:
         declined_handovers: By agent ID, a sentence about each agent whose handover was declined.
         layered_ids: The agents whose shares get the post-quantum layer.
         unrecoverable_key_ids: The keys whose old groups do not suffice after a declined handover.
+        shared_locations: The locations of the unextractable keys that the host declares with ``shared_hsm``.
     """
 
     key_owner: str
@@ -106,6 +115,7 @@ class ArchiveSpec:
     declined_handovers: Mapping[str, str] = field(default_factory=dict)
     layered_ids: Collection[str] = ()
     unrecoverable_key_ids: Collection[str] = ()
+    shared_locations: Collection[str] = ()
 
 
 @dataclass(frozen=True)
@@ -123,6 +133,7 @@ class ArchiveDecision:
         certificates: The DER certificates that the record must contain.
         outdated: The settings in which this host's archive differs from the desired one; empty without an archive.
         key_owner: The owner that the record must name.
+        needs_proof: Whether the host must prove possession before it gets its own copy of ``revision``, and a receipt.
     """
 
     index: int
@@ -134,6 +145,7 @@ class ArchiveDecision:
     certificates: tuple[bytes, ...] = field(default=(), repr=False)
     outdated: tuple[str, ...] = ()
     key_owner: str = ""
+    needs_proof: bool = False
 
     @property
     def key_id(self) -> str:
@@ -210,6 +222,12 @@ def _decide_for_key(
     if row["lost"]:  # 1
         return ArchiveDecision(index, row, "lost")
 
+    shared = _find_shared_archive(row, vault_facts, spec)
+    if shared and row["refusal"] and is_unextractable(row):
+        row = {**row, "refusal": None, "stays_inside": row["refusal"]["message"], "usage": row["usage"] or shared.usage}
+    if shared and spec.key_owner == spec.host:  # the default owner differs from sharer to sharer
+        spec = replace(spec, key_owner=shared.key_owner)
+
     refusal = row["refusal"]  # 2
     if not refusal and key_id:
         refusal = _find_vault_refusal(key_id, vault_facts)
@@ -224,6 +242,52 @@ def _decide_for_key(
         return ArchiveDecision(index, row, "seal")
     desired = ArchiveDecision(index, row, "seal", certificates=certificates[key_id], key_owner=spec.key_owner)
     return _compare_with_archives(desired, vault_facts, spec)
+
+
+def is_unextractable(row: FactsRow) -> bool:
+    """Return whether a key could be archived, except that its token does not release it."""
+    if row["refusal"]:
+        return row["refusal"]["class"] == _errors.NotWrappable.__name__
+    return bool(row["stays_inside"])
+
+
+def _find_shared_archive(row: FactsRow, vault_facts: KeysInVault, spec: ArchiveSpec) -> Record | None:
+    """Return the first revision of a shared key that was generated in memory. Any archiver could add a later one."""
+    if not row["key_id"] or row["key"] not in spec.shared_locations:
+        return None
+    revisions = vault_facts.list_valid(row["key_id"])
+    return revisions[0] if was_generated_in_memory(revisions) else None
+
+
+def _decide_for_imported_key(
+    desired: ArchiveDecision, vault_facts: KeysInVault, spec: ArchiveSpec
+) -> ArchiveDecision | None:
+    """Return how a key that its token does not release is archived with what was sealed before, or None."""
+    row = desired.row
+    presealed = row.get("presealed")
+    shared = _find_shared_archive(row, vault_facts, spec)
+    trusted_digests = {row["receipt"]}
+    if presealed:
+        trusted_digests.add(presealed["sealed_key"])  # a run may have been killed before the receipt
+    if shared:
+        trusted_digests.add(shared.sealed_key)
+
+    for archive in reversed(vault_facts.list_intact(desired.key_id)):
+        outdated = _list_differences(archive, desired, spec)
+        if archive.sealed_key in trusted_digests and not archive.wrapping and outdated in ((), ("certificates",)):
+            return replace(desired, revision=archive, outdated=outdated, needs_proof=True)
+
+    if presealed and presealed["settings"] == presealed_keys.hash_settings(spec.key_owner, spec.groups):
+        return desired
+    if presealed and not row["receipt"] and not vault_facts.list_valid(desired.key_id):
+        message = (
+            "the key was sealed when it was generated, for another key_owner or other recovery_groups, and its token "
+            "does not release it. Restore those settings for one run. Or, if no data is encrypted to it yet, remove it "
+            "with state: absent and destroy_unarchived: true, and then generate a new key"
+        )
+        refusal: ErrorRow = {"class": _errors.NotWrappable.__name__, "message": message}
+        return ArchiveDecision(desired.index, row, "refused", refusal)
+    return None
 
 
 def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, spec: ArchiveSpec) -> ArchiveDecision:
@@ -260,6 +324,9 @@ def _compare_with_archives(desired: ArchiveDecision, vault_facts: KeysInVault, s
         refusal: ErrorRow = {"class": _errors.HandoverDeclinedRefused.__name__, "message": message}
         return ArchiveDecision(desired.index, row, "refused", refusal)
     if row["stays_inside"]:  # 5
+        imported = _decide_for_imported_key(desired, vault_facts, spec)
+        if imported:
+            return imported
         not_wrappable = _build_not_wrappable_refusal(desired, row["stays_inside"], archives, spec)
         return ArchiveDecision(desired.index, row, "refused", not_wrappable)
     if is_kem(desired.facts["algorithm"]):  # 6
@@ -412,6 +479,9 @@ def _build_not_wrappable_refusal(
     recover = (
         offer(text, "recover_extractable", key=decision.row["key"], key_id=latest.key_id) + "; or generate a new key."
     )
+    if decision.row.get("needs_import"):
+        reason = "it was imported as unextractable"
+        recover = _explain_sealing_again(decision, latest, spec)
     new_groups = sorted({group.name for group in spec.groups} - {group.name for group in latest.groups})
     if new_groups:
         remedy = f"To archive it to the new group {', '.join(new_groups)}, which no handover can add, {recover}"
@@ -427,6 +497,20 @@ def _build_not_wrappable_refusal(
         f"token does not export it again: {reason}. {remedy}"
     )
     return {"class": _errors.RestoredNotWrappable.__name__, "message": message}
+
+
+def _explain_sealing_again(decision: ArchiveDecision, latest: Record, spec: ArchiveSpec) -> str:
+    """Return the remedy for an outdated archive of a key whose token cannot wrap any key."""
+    if latest.key_owner != spec.key_owner:
+        return f"generate a new key. To keep this one, set key_owner: {latest.key_owner}."
+    selection = {
+        "keyops_request_keys": [{"key_id": latest.key_id, "key": decision.row["key"]}],
+        "keyops_key_owner": latest.key_owner,
+    }
+    return (
+        "recover it in place: with through_memory: true in its item, run the playbook request with "
+        f"-e {shlex.quote(json.dumps(selection))}, and after the approvals recover and archive."
+    )
 
 
 def _list_differences(archive: Record, desired: ArchiveDecision, spec: ArchiveSpec) -> tuple[str, ...]:

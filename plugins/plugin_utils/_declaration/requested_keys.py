@@ -88,8 +88,9 @@ def group_by_owner(
 
 
 def add_pins(keys: Sequence[KeyItem], sources: Sequence[PinItem]) -> list[KeyItem]:
-    """Return the keys, each with its own PIN and ``extractable``, or else those in ``sources`` for its destination."""
+    """Return the keys, each with its own PIN and token options, or else those in ``sources`` for its destination."""
     extractable = {source["key"]: source for source in sources if source["key"] and source.get("extractable")}
+    importable = {source["key"]: source for source in sources if source["key"] and source.get("through_memory")}
     with_pin = {source["key"]: source for source in sources if source["key"] and source["pin"] is not None}
     completed = []
     for item in keys:
@@ -97,7 +98,12 @@ def add_pins(keys: Sequence[KeyItem], sources: Sequence[PinItem]) -> list[KeyIte
         if pin is None and item["key"]:
             pin = derived_items.find_item(item["key"], with_pin).get("pin")
         is_extractable = bool(item.get("extractable") or derived_items.find_item(item["key"] or "", extractable))
-        completed.append(KeyItem(key_id=item["key_id"], key=item["key"], pin=pin, extractable=is_extractable))
+        may_import = bool(item.get("through_memory") or derived_items.find_item(item["key"] or "", importable))
+        completed.append(
+            KeyItem(
+                key_id=item["key_id"], key=item["key"], pin=pin, extractable=is_extractable, through_memory=may_import
+            )
+        )
     return completed
 
 

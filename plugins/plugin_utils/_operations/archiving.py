@@ -45,6 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
     ErrorRow,
     RecoveryGroupOptions,
@@ -55,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import (
     KeyJob,
@@ -76,6 +78,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
     ArchiveDecision,
     ArchiveSpec,
     decide,
+    is_unextractable,
     list_invalid_records,
     list_to_register,
     list_to_seal,
@@ -217,6 +220,7 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
         unconfirmed.declined,
         recipients.keys(),
         unconfirmed.unrecoverable_key_ids,
+        _list_shared_locations(host, rows),
     )
     if job.owners:
         key_owners: list[str | None] = [job.owners[str(row["key_id"])] for row in rows]
@@ -267,6 +271,15 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
         return replace(outcome, failure=archive_results.describe_refused_identities(refused))
     expected = expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
     return lost_keys.fail_if_any(host, "archive", expected.find_lost(outcome.rows), outcome)  # 8
+
+
+def _list_shared_locations(host: ManagedHost, rows: Iterable[protocol.FactsRow]) -> list[str]:
+    """Return the locations of the unextractable keys that the host declares with ``shared_hsm``."""
+    locations = [row["key"] for row in rows if is_unextractable(row)]
+    if not locations:
+        return []
+    identities = {key.identity for key in host.read_shared_keys(host.name)}
+    return [location for location in locations if hsm_keys.identify_key_in_use(location) in identities]
 
 
 def _register_other_keys(job: Archiving, reported: Iterable[protocol.SigningKeyFacts]) -> list[str]:
@@ -414,8 +427,11 @@ def _store_archives(
         event_detail: Text for the event log.
         evaluated_files: The digests of the PKCS#12 files that the host has examined.
     """
-    with_new_certificates = [decision for decision in decisions if decision.revision]
+    with_new_certificates = [decision for decision in decisions if decision.revision and not decision.needs_proof]
     written = _add_certificates(job, with_new_certificates, event_detail)
+    unproven = [decision for decision in decisions if decision.needs_proof]
+    if unproven:
+        written.update(_join_archives(job, unproven, event_detail, evaluated_files))
 
     unsealed = [decision for decision in decisions if not decision.revision]
     for start in range(0, len(unsealed), CHUNK):
@@ -443,15 +459,8 @@ def _seal_and_store_batch(
         evaluated_files: The digests of the PKCS#12 files whose certificates the host has evaluated, for all keys.
     """
     host = job.host
-    challenges = {}
-    expected_answers = {}
-    owners = {}
-    for decision in batch:
-        public_key = canonical.decode_base64(decision.facts["public_key"])
-        challenge, answer = possession.generate_challenge(public_key, decision.key_id)
-        challenges[decision.key_id] = challenge
-        expected_answers[decision.key_id] = answer
-        owners[decision.key_id] = decision.key_owner
+    challenges, expected_answers = _generate_challenges(batch)
+    owners = {decision.key_id: decision.key_owner for decision in batch}
 
     with host.log.refusals_recorded("archive", [decision.key_id for decision in batch]):
         items = [job.items[decision.index] for decision in batch]
@@ -469,6 +478,38 @@ def _seal_and_store_batch(
     receipts = [new_archives.build_receipt(written[decision.key_id], head, decision.row) for decision in batch]
     job.sealer.store_receipts(receipts)  # 6
     return written
+
+
+def _join_archives(
+    job: Archiving, decisions: list[ArchiveDecision], event_detail: str, evaluated_files: list[str]
+) -> dict[str, Record]:
+    """Give a host that proves possession its own revisions and receipts of existing archives; return the revisions."""
+    host = job.host
+    challenges, expected_answers = _generate_challenges(decisions)
+    items = [job.items[decision.index] for decision in decisions]
+    with host.log.refusals_recorded("archive", list(challenges)):
+        request = protocol.SealRequest(challenges=challenges, opened=evaluated_files, answers_only=True)
+        answers = job.sealer.seal(request, items).get("answers", {})
+        for key_id, expected in expected_answers.items():
+            possession.check_answer(expected, answers.get(key_id, ""))
+
+    revisions = map(new_archives.build_revision_with_certificates, items, decisions)
+    written, head = _add_records(host, [replace(revision, host=host.name) for revision in revisions], event_detail)
+    receipts = [new_archives.build_receipt(written[decision.key_id], head, decision.row) for decision in decisions]
+    job.sealer.store_receipts(receipts)
+    return written
+
+
+def _generate_challenges(decisions: Iterable[ArchiveDecision]) -> tuple[dict[str, Challenge], dict[str, str]]:
+    """Return a possession challenge for each key, and the correct answers, both by key ID."""
+    challenges = {}
+    answers = {}
+    for decision in decisions:
+        public_key = canonical.decode_base64(decision.facts["public_key"])
+        challenges[decision.key_id], answers[decision.key_id] = possession.generate_challenge(
+            public_key, decision.key_id
+        )
+    return challenges, answers
 
 
 def _add_certificates(job: Archiving, decisions: list[ArchiveDecision], event_detail: str) -> dict[str, Record]:

@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonica
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
@@ -95,6 +96,8 @@ class Generation(KeyJob[protocol.KeyItem]):
         occasion: Why the items destroy keys (module_utils/_generation/permits.py).
         stolen: The IDs of the keys that this run bans, which check mode does not note in the vault.
         knows_namesakes: ``placement`` has the keys' locations on the other attached tokens with the same label.
+        presealing: How the host seals the keys that it generates in memory.
+        to_archive: The locations on tokens whose keys the task archives next.
     """
 
     recovery_groups: Sequence[Any]
@@ -104,6 +107,8 @@ class Generation(KeyJob[protocol.KeyItem]):
     occasion: protocol.Occasion = "request"
     stolen: Collection[str] = ()
     knows_namesakes: bool = False
+    presealing: Presealing | None = field(default=None, repr=False)
+    to_archive: Collection[str] = ()
 
 
 class _NamesakesFound(Exception):
@@ -359,6 +364,10 @@ def _call_host(
     host = job.host
     if job.placement.other_locations:
         relay = {**relay, "others": list(job.placement.other_locations)}
+    if job.presealing:
+        relay = {**relay, "presealing": job.presealing}
+    if job.to_archive:
+        relay = {**relay, "to_archive": list(job.to_archive)}
     if job.occasion != "request":
         relay = {**relay, "occasion": job.occasion}
     if host.vault is None:
@@ -412,6 +421,8 @@ def _confirm_removals(
         expected = _release_identities(host, [removal.key for removal in unconfirmed], expected)
         request = protocol.ProvisionRequest(belongs=sorted(expected.in_task), confirmed=confirmed)
         request["occasion"] = job.occasion
+        if job.presealing:
+            request["presealing"] = job.presealing
         request["banned"] = sorted({*job.stolen, *standing.find_banned(host.vault, undecided)}.intersection(undecided))
         request["used"] = _select_used(host, undecided)
         if job.placement.other_locations:

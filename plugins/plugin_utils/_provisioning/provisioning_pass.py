@@ -33,8 +33,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
     key_services,
     private_key,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing, RecoveryGroupOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Failure, Outcome
@@ -192,10 +193,34 @@ class ProvisioningPass:
         groups = self._settings.archiving["recovery_groups"] or []
 
         def generate(items: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:
-            job = generation.Generation(self._host, items, groups, self._place(items), unarchivable)
+            job = generation.Generation(
+                self._host,
+                items,
+                groups,
+                self._place(items),
+                unarchivable,
+                presealing=self._plan_presealing(items),
+                to_archive=self._list_token_keys_to_archive(),
+            )
             return generation.generate(job)
 
         return isolation.run_isolated(Outcome, self._items["private_key"], generate, fatal)
+
+    def _list_token_keys_to_archive(self) -> list[str]:
+        """Return the locations on tokens at which a key that cannot be archived would fail step 2."""
+        if self._settings.archiving["on_refusal"] != "fail":
+            return []
+        return [item["key"] for item in self._items["key_archive"] if KeyLocation.of_item(item).capabilities.wraps_keys]
+
+    def _plan_presealing(self, items: Iterable[private_key.KeyItem]) -> Presealing | None:
+        """Return the groups and owners with which step 2 archives the keys that may be generated in memory."""
+        settings = self._settings.archiving
+        locations = {item["key"] for item in items if item["through_memory"]}
+        archived = [item for item in self._items["key_archive"] if item["key"] in locations]
+        if not archived:
+            return None
+        owners = {item["key"]: item["key_owner"] or settings["key_owner"] for item in archived}
+        return Presealing(recovery_groups=settings["recovery_groups"] or [], owners=owners)
 
     def _archive(self, certified_ids: Collection[str] = ()) -> Isolated[Archived]:
         """Archive the keys, with the host's latest report on them; ``certified_ids`` is as in ``Archiving``."""

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
     LayerKeyRequest,
     RelayedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, Presealing, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import COLLECT_REPLIES, offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
@@ -50,7 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     vault_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, presealing, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
@@ -94,6 +94,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             relay["chain_sources"] = _list_chain_sources(task, chain_warnings)
         identities = [item for item in other_items if item["format"] == "age"]
         relay["predecessors"] = age_identities.find_predecessors(task.vault, task.host, identities)
+        sealing, sealing_warnings = _plan_presealing(task, other_items, contents)
+        if sealing:
+            relay["presealing"] = sealing
         if task.policy is not None:
             relay["describe_files"] = True
         with other_owners.suggest_on_failure(task.vault, request_id, contents.revisions):
@@ -114,7 +117,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
         )
     warnings += disk_requests.list_doubts(task.vault, list(disk_keys.values()))
-    warnings += policy_warnings + chain_warnings
+    warnings += policy_warnings + chain_warnings + sealing_warnings
     if not task.check_mode:
         warnings += observed_keys.record_recovered(task.vault, task.host, _list_installed(other_items, reply))
         if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
@@ -134,6 +137,26 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not task.check_mode:
         next_steps = [disk_requests.describe_next_steps(disk_keys[item["key_id"]], item["key"]) for item in disk_items]
     return {**result, "next_steps": next_steps}
+
+
+def _plan_presealing(
+    task: ControllerTask[protocol.Options], items: Sequence[protocol.KeyItem], contents: VaultContents
+) -> tuple[Presealing | None, list[str]]:
+    """Return how to seal the imported keys that need other groups, and warnings: invalid groups block no recovery."""
+    groups = task.params["recovery_groups"]
+    if not groups:
+        return None, []
+    try:
+        request = stored_requests.read_verified(task.vault, task.params["request_id"])
+        owners = {}
+        for item in items:
+            revisions = records.list_valid(contents.revisions[item["key_id"]])
+            is_imported = request.is_for_import(item["key_id"])
+            if is_imported and revisions and presealing.has_other_groups(revisions, task.host, groups):
+                owners[item["key"]] = request.key_owner
+        return presealing.build(groups, owners), []
+    except KeyopsError as error:
+        return None, [f"no key is sealed to the current groups: {error}"]
 
 
 def _list_chain_sources(task: ControllerTask[protocol.Options], warnings: list[str]) -> protocol.ChainSources:

@@ -12,6 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import presealing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.generation import Generation, generate
 
 
@@ -21,5 +22,16 @@ def run(
     """Generate, keep, replace or remove the task's keys. ``Generation`` describes the other arguments."""
     groups = task.params["recovery_groups"] or []
     placement = Placement(task.expected)
-    job = Generation(task.describe_host(), task.params["keys"], groups, placement, retiring=retiring, occasion=occasion)
+    key_owner = task.params["key_owner"]
+    locations = [item["key"] for item in task.params["keys"] if item["through_memory"]]
+    owners = dict.fromkeys(locations, key_owner) if key_owner else {}
+    job = Generation(
+        task.describe_host(),
+        task.params["keys"],
+        groups,
+        placement,
+        retiring=retiring,
+        occasion=occasion,
+        presealing=presealing.build(groups, owners),
+    )
     return generate(job).report()

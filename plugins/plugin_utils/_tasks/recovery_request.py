@@ -90,11 +90,22 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         with task.log.refusals_recorded("request", []):
             selected, warnings = disk_requests.select(task.vault, task.params["disk"])
         key_owner = key_owner or selected.key_owner
-        items = [protocol.KeyItem(key_id=selected.key_id, key=task.params["destination"], pin=None, extractable=False)]
+        items = [
+            protocol.KeyItem(
+                key_id=selected.key_id,
+                key=task.params["destination"],
+                pin=None,
+                extractable=False,
+                through_memory=False,
+            )
+        ]
     elif items is None:
         with task.log.refusals_recorded("request", []):
             archived, key_ids, warnings = _select_owner_keys(task.vault, key_owner, task.params["email"])
-        items = [protocol.KeyItem(key_id=key_id, key=None, pin=None, extractable=False) for key_id in key_ids]
+        items = [
+            protocol.KeyItem(key_id=key_id, key=None, pin=None, extractable=False, through_memory=False)
+            for key_id in key_ids
+        ]
     key_ids = [short_ids.expand_key_id(task.vault, item["key_id"], "key_id") for item in items]
     items = [{**item, "key_id": key_id} for item, key_id in zip(items, key_ids)]
     if not key_ids:
@@ -157,6 +168,8 @@ def _warn_of_unextractable_keys(items: Iterable[protocol.KeyItem]) -> list[str]:
     """Return a warning for each key that its destination would never release again."""
     warnings = []
     for item in items:
+        if item.get("through_memory"):
+            continue  # an imported key is never extractable
         if KeyLocation.parse(item["key"] or "").capabilities.wraps_keys and not item["extractable"]:
             warnings.append(
                 f"{item['key']}: once recovered, the key {item['key_id'][:16]}... cannot be archived to a new group, "

@@ -46,6 +46,9 @@
         request_id: "{{ __keyops_request_id }}"
         keys: "{{ keyops_recover_keys | default(omit if keyops_recover_into is defined else __keyops_destinations) }}"
         into: "{{ keyops_recover_into | default(omit) }}"
+        # Other recoveries must not depend on the agents' files, which this variable usually reads.
+        recovery_groups: >-
+          {{ keyops_recovery_groups | default([]) if __keyops_keys | selectattr('through_memory', 'defined') | list else [] }}
         agent_files: "{{ keyops_agent_files | default(omit) }}"
         letters: true
         letters_dir: "{{ keyops_letters_dir | default(omit) }}"

@@ -350,7 +350,7 @@ def _import_key(algorithm: int, secret: bytes) -> object:
 
 
 def _use_rsa_key(command: int, key: rsa.RSAPrivateKey, data: bytes) -> bytes:
-    """Sign or decrypt. MGF1 is taken to use the message's hash, and OAEP to have no label."""
+    """Sign or decrypt. MGF1 is taken to use the message's hash."""
     if command == _Command.SIGN_PKCS1:
         digest = data if len(data) in HASHES_BY_SIZE else data[device_server.DIGEST_INFO_PREFIX_SIZE :]
         if len(digest) not in HASHES_BY_SIZE:
@@ -365,9 +365,29 @@ def _use_rsa_key(command: int, key: rsa.RSAPrivateKey, data: bytes) -> bytes:
     if command == _Command.DECRYPT_OAEP:
         end = 1 + key.key_size // 8
         ciphertext, label_hash = data[1:end], data[end:]
-        algorithm = HASHES_BY_SIZE[len(label_hash)]
-        return key.decrypt(ciphertext, padding.OAEP(padding.MGF1(algorithm), algorithm, None))
+        return _decrypt_oaep(key, ciphertext, label_hash)
     raise _CommandError(_Error.INVALID_DATA)
+
+
+def _decrypt_oaep(key: rsa.RSAPrivateKey, ciphertext: bytes, label_hash: bytes) -> bytes:
+    """Decrypt as in RFC 8017 section 7.1.2. The device gets only the label's hash (python-yubihsm, decrypt_oaep)."""
+    size = len(label_hash)
+
+    def unmask(masked: bytes, seed: bytes) -> bytes:
+        inputs = (seed + counter.to_bytes(4, "big") for counter in range(len(masked) // size + 1))
+        mask = b"".join(hashlib.new(HASHES_BY_SIZE[size].name, data).digest() for data in inputs)
+        return bytes(left ^ right for left, right in zip(masked, mask))
+
+    numbers = key.private_numbers()
+    encoded = pow(int.from_bytes(ciphertext, "big"), numbers.d, numbers.public_numbers.n).to_bytes(
+        len(ciphertext), "big"
+    )
+    masked_seed, masked_block = encoded[1 : 1 + size], encoded[1 + size :]
+    block = unmask(masked_block, unmask(masked_seed, masked_block))
+    message = block[size:].lstrip(b"\0")
+    if encoded[0] or block[:size] != label_hash or not message.startswith(b"\1"):
+        raise _CommandError(_Error.INVALID_DATA)
+    return message[1:]
 
 
 def _use_curve_key(command: int, key: ec.EllipticCurvePrivateKey | ed25519.Ed25519PrivateKey, data: bytes) -> bytes:

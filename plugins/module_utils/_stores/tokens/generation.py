@@ -29,6 +29,7 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -69,6 +70,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens im
     generation_checks,
     generation_options,
     label_checks,
+    memory_draft,
     shared_csrs,
     vendor_backup,
 )
@@ -76,6 +78,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.ge
     get_options,
     get_pair,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.memory_draft import MemoryDraft
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import StoredCsrs
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
@@ -308,6 +311,10 @@ class TokenStorage(GeneratingStore):
             return
         self.warnings += vendor_backup.warn_of_new_key(token, spec)
         with key_in_errors(spec.key):
+            if memory_draft.is_needed(token, spec):
+                generation_checks.check_label_and_id(token, get_options(spec).uri)
+                memory_draft.check(token, spec)
+                return
             key_pairs.check_token_can_generate(token.token, spec.new_algorithm)
             generation_checks.check_label_and_id(token, get_options(spec).uri)
             generation_checks.check_can_archive(token, spec)
@@ -322,6 +329,8 @@ class TokenStorage(GeneratingStore):
 
     def _share_stored_csr(self, decision: PlannedAction) -> None:
         """Give a shared HSM the CSR of a key that was generated before it was declared as shared."""
+        if not self._get_open_token(decision.spec).capabilities.has_data_objects:
+            return
         key = decision.required_key
         stored = self._stored_csrs.read(key.facts.key_id)
         if stored and stored[1] and not self._has_shared_csr(decision):
@@ -413,11 +422,13 @@ class TokenStorage(GeneratingStore):
             raise AssertionError("nothing is carried out on a missing token")
         return token
 
-    def _generate_draft(self, decision: PlannedAction, cleanup: contextlib.ExitStack) -> Draft:
+    def _generate_draft(self, decision: PlannedAction, cleanup: contextlib.ExitStack) -> Draft | MemoryDraft:
         """Generate a provisional key pair, which ``cleanup`` destroys unless it has been made permanent."""
         spec = decision.spec
         options = get_options(spec)
         token = self._get_open_token(spec)
+        if memory_draft.is_needed(token, spec):
+            return MemoryDraft(token, spec, self._state_dir)
         is_archivable = spec.usage in NONSIGNING and options.archive != "never" and token.capabilities.can_wrap
         new_key = NewKey(
             algorithm=spec.new_algorithm,
@@ -452,11 +463,11 @@ class TokenStorage(GeneratingStore):
             self._wrappers[token.facts] = Wrapper(token.session, token.facts.label)
         return self._wrappers[token.facts]
 
-    def _store_csrs(self, drafts: Sequence[tuple[PlannedAction, Draft]]) -> None:
+    def _store_csrs(self, drafts: Sequence[tuple[PlannedAction, Draft | MemoryDraft]]) -> None:
         """Sign and store the CSRs of new encryption keys, before the keys become permanent and can no longer sign."""
         csrs = {}
         for decision, draft in drafts:
-            if draft.signs:
+            if isinstance(draft, Draft) and draft.signs:
                 csr_options = cast(RequestOptions, get_options(decision.spec).request)  # only then does a draft sign
                 with key_in_errors(decision.spec.key):
                     csrs[draft.key_id] = self._stored_csrs.sign(csr_options, draft)
@@ -465,7 +476,7 @@ class TokenStorage(GeneratingStore):
                         shared_csrs.write(token, draft.object_id.hex(), csrs[draft.key_id])
         self._stored_csrs.store(csrs)
 
-    def _install_draft(self, decision: PlannedAction, draft: Draft) -> ExistingKey:
+    def _install_draft(self, decision: PlannedAction, draft: Draft | MemoryDraft) -> ExistingKey:
         """Make a provisional key pair permanent, and then destroy the key that it replaces."""
         old = decision.existing
         token = self._get_open_token(decision.spec)
@@ -497,6 +508,7 @@ class TokenStorage(GeneratingStore):
             UntestedKeys(self._state_dir, token.facts).remove(get_pair(old).private.label)
             shared_csrs.remove_orphans(token)
         self._stored_csrs.remove(old.facts.key_id)
+        presealed_keys.remove(self._state_dir, old.facts.key_id)
 
     def _check_labels(self, generated: dict[PlannedAction, ExistingKey]) -> None:
         """Destroy every new key whose label another host has used meanwhile, and raise KeyExists."""

@@ -55,6 +55,8 @@ def list_attribute_faults(spec: KeySpec, existing: ExistingKey, token: OpenToken
         extractable = True
     elif options.archive == "never":
         extractable = False
+    elif options.through_memory:
+        extractable = None  # archiving finds out whether it was sealed before its import
     elif options.archive == "required" and not is_archived:  # a recovered key is not extractable
         extractable = True
 
@@ -104,11 +106,17 @@ def check_can_archive(token: OpenToken, spec: KeySpec) -> None:
 
     Cards never export private keys. This is assumed rather than tested, because a test key would stay on the card.
     """
-    if get_options(spec).archive == "required" and not token.can_copy_objects:
+    is_required = get_options(spec).archive == "required" or (spec.is_archived_next and spec.usage in NONSIGNING)
+    if is_required and not token.capabilities.can_wrap:
+        remedy = "Use a file or another token"
+        if token.capabilities.can_import:
+            remedy = (
+                "Set through_memory: true, to generate and seal it in this host's memory and then import it. For a "
+                "card, generate the key in a file, archive it, and import it into the card with key_export"
+            )
         raise NotWrappable(
-            f"archive: the card {token.facts.label!r} cannot export keys, so a key generated on it can never be "
-            "archived. Generate the key in a file, archive it, and import it into the card with key_export; or give "
-            "archive: never"
+            f"archive: the token or card {token.facts.label!r} cannot export keys, so a key generated on it can never "
+            f"be archived. {remedy}; or give archive: never"
         )
 
 

@@ -10,6 +10,7 @@
   that proves that it is the right key. Persistent objects are created after all keys of the task have been tested.
 - A recovered key is sensitive and, unless requested otherwise, not extractable. It gets the given label, or else the
   one that it had. A key transport key can also unwrap if its item says so.
+- If the request says so, the key is instead decrypted in memory and imported, always unextractable (memory_keys.py).
 - An object that an interrupted write left behind is not the key. It is never used, and is removed when the key is
   written again.
 """
@@ -22,6 +23,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
@@ -65,12 +67,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates, memory_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     card,
     key_pairs,
     leftovers,
     objects,
+    probe,
     session,
     unwrapping,
 )
@@ -128,6 +131,8 @@ class TokenTargets(InstallingStore):
             self._targets[item["key_id"]] = _TokenTarget(item, uris.parse(item["key"]), target_token)
 
         self._verified: dict[str, _VerifiedKey] = {}
+        #: By key ID, the attributes of each key to import, or None if the token has it, and it is only sealed again.
+        self._imports: dict[str, NewKey | None] = {}
         self._state_dir = context.state_dir
         self._read_only = context.read_only
 
@@ -158,6 +163,8 @@ class TokenTargets(InstallingStore):
 
     def prepare_installation(self, key_id: str, pending: PendingRecovery, relay: KeysRequest) -> RecoveredKey:
         """Decrypt a sealed key, and verify the key in its token as a session object."""
+        if pending.request.is_for_import(key_id):
+            return self._prepare_import(key_id, pending, relay)
         verify_in_token = functools.partial(self._verify_wrapped_key, key_id, pending.request)
         recovered = in_memory_recovery.recover_key(key_id, pending, relay, verify_in_token)
         if recovered.key is not None:  # it was archived from a file
@@ -168,7 +175,8 @@ class TokenTargets(InstallingStore):
         """Create the persistent objects of the verified keys, and return a warning for each removed fragment."""
         warnings = []
         for key in keys:
-            warnings += self._write(key.item["key_id"])
+            key_id = key.item["key_id"]
+            warnings += self._import(key) if key_id in self._imports else self._write(key_id)
         for token in self._tokens.all:
             token.objects = objects.survey(token.session)
         return warnings
@@ -189,6 +197,41 @@ class TokenTargets(InstallingStore):
         token_key = completed.token_key if completed else None
         for token in self._tokens.all:
             unwrapping.remove_ephemeral_keys(token.objects, times.now(), token_key)
+
+    def _prepare_import(self, key_id: str, pending: PendingRecovery, relay: KeysRequest) -> RecoveredKey:
+        """Decrypt a key in memory. For one that a token has wrapped, only approvals with ``allow_file`` count."""
+        target = self._targets[key_id]
+        recovered = in_memory_recovery.recover_key(key_id, pending, relay)
+        if any(key.key_id == key_id for key in _list_private_keys(target, key_id)):
+            self._imports[key_id] = None
+            return recovered
+        new_key = replace(self._build_key_attributes(key_id, recovered.record), extractable=False)
+        with key_in_errors(target.item["key"]):
+            memory_keys.check_can_import(target.token, new_key.algorithm)
+        self._imports[key_id] = self._add_label(key_id, new_key, recovered.record)
+        return recovered
+
+    def _import(self, key: KeyToInstall) -> list[str]:
+        """Seal a decrypted key again if it needs other groups, and import it if it is missing; return warnings."""
+        key_id = key.item["key_id"]
+        location = key.item["key"]
+        warnings = []
+        if key.presealing and location in key.presealing["owners"]:
+            presealed = memory_keys.preseal(key.plaintext, key.recovered.record.usage, location, key.presealing)
+            presealed_keys.write(self._state_dir, presealed)
+            warnings.append(f"{location}: the key is sealed to the current groups; to store that, run archive")
+
+        new_key = self._imports[key_id]
+        if new_key is None:
+            return warnings
+        if key.item["extractable"]:
+            warnings.append(f"{location}: extractable is ignored, because the token cannot wrap keys for the archive")
+        warnings += self._remove_fragments(key_id, new_key)
+        private_key = key_file.to_cryptography(key.plaintext)
+        with key_in_errors(location):
+            # As for an unwrapped key, no finding of the probe keeps the owner from the data.
+            memory_keys.import_key(self._targets[key_id].token, new_key, private_key, probe.NAMES)
+        return warnings
 
     def _verify_wrapped_key(
         self, key_id: str, request: RecoveryRequest, wrapped: WrappedRecoveredKey, record: Record
@@ -261,7 +304,19 @@ class TokenTargets(InstallingStore):
         target = self._targets[key_id]
         verified = self._verified[key_id]
 
-        # Remove what an interrupted run left behind; as always, the private key first.
+        warnings = self._remove_fragments(key_id, verified.attributes)
+        unwrapping.restore(
+            target.token.session,
+            verified.session_key,
+            verified.envelope,
+            verified.attributes,
+            check=lambda created: _require_possession(created, verified.attributes.public_key, key_id),
+        )
+        return warnings
+
+    def _remove_fragments(self, key_id: str, new_key: NewKey) -> list[str]:
+        """Remove what an interrupted write of this key has left, the private key first; return warnings."""
+        target = self._targets[key_id]
         warnings = []
         for leftover in target.token.objects:
             if _is_incomplete_copy(leftover, target, key_id):
@@ -273,16 +328,8 @@ class TokenTargets(InstallingStore):
                 )
         for leftover in target.token.objects:
             is_own_public_key = leftover.kind == "public_key" and leftover.key_id == key_id
-            if is_own_public_key and leftover.object_id == verified.attributes.object_id.hex():
+            if is_own_public_key and leftover.object_id == new_key.object_id.hex():
                 key_pairs.destroy_object(leftover)
-
-        unwrapping.restore(
-            target.token.session,
-            verified.session_key,
-            verified.envelope,
-            verified.attributes,
-            check=lambda created: _require_possession(created, verified.attributes.public_key, key_id),
-        )
         return warnings
 
     def _add_label(self, key_id: str, new_key: NewKey, record: Record) -> NewKey:
@@ -323,6 +370,9 @@ class TokenTargets(InstallingStore):
         for other_id, verified in self._verified.items():
             if self._targets[other_id].token is target.token:
                 used_labels.add(verified.attributes.label)
+        for other_id, new_key in self._imports.items():
+            if new_key and self._targets[other_id].token is target.token:
+                used_labels.add(new_key.label)
         if label in used_labels:
             raise KeyExists(
                 f"{target.item['key']}: the token has, or is about to receive, another key {label!r}, which is not "

@@ -5,14 +5,17 @@
 
 That key can only unwrap. A recovery request has a single target token, because one ephemeral key must unwrap all of its
 keys. Nothing attests that the key is in a token: agents who need certainty check the owner's host out of band
-(docs/threat-model.md).
+(docs/threat-model.md). A token that imports the keys instead (memory_keys.py) gets no such key.
 """
 
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotWrappable, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import key_in_errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import NO_UNWRAPPING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import memory_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.installation import open_target_tokens
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, unwrapping
 
@@ -25,7 +28,7 @@ class TargetToken:
 
         Raises:
             OptionError: The items name several tokens, or there is no PIN.
-            NotWrappable: The token is a smart card.
+            NotWrappable: The token cannot unwrap keys, and may not or cannot import them.
             KeyReferenceError, TokenError, WrongPin: An item's token cannot be used. The error names the item.
         """
         tokens = open_target_tokens(context)
@@ -34,15 +37,23 @@ class TargetToken:
                 "keys: all keys of a recovery request must go into the same token; create a request for each token"
             )
         self._token = tokens.all[0]
-        if not self._token.can_copy_objects:
-            raise NotWrappable(
-                f"{context.items[0]['key']}: a card cannot unwrap keys; recover the key into a file, and import it "
-                "into the card with key_export"
-            )
+        allows_import = all(item.get("through_memory") for item in context.items)
+        self._imports = allows_import and not memory_keys.can_wrap(self._token)
+        with key_in_errors(context.items[0]["key"]):
+            if self._imports:
+                memory_keys.check_can_import(self._token)
+            elif not self._token.capabilities.has_session_keys:
+                raise NotWrappable(
+                    "this token or card cannot unwrap keys. Set through_memory: true in each key's item, to import it "
+                    "from this host's memory; or recover the key into a file, and import it into the card with "
+                    "key_export"
+                )
         self._token.objects = objects.survey(self._token.session)
 
     def has_ephemeral_key(self, public_key: bytes) -> bool:
         """Return whether the token still has the ephemeral key that an earlier run generated for a recovery request."""
+        if self._imports:
+            return not public_key
         return any(item.kind == "private_key" and item.public_key == public_key for item in self._token.objects)
 
     def generate_ephemeral_key(self, nonce: str, expires: str) -> tuple[bytes, str]:
@@ -56,5 +67,7 @@ class TargetToken:
         Raises:
             TokenError: The token cannot unwrap keys.
         """
+        if self._imports:
+            return b"", NO_UNWRAPPING
         unwrapping.remove_ephemeral_keys(self._token.objects, times.now())
         return unwrapping.generate_ephemeral_key(self._token.session, nonce, expires)

@@ -9,6 +9,8 @@
 
 Before that, all objects on the tokens are read, because a copy of the key or a certificate may allow signing.
 Neither K nor the private key is ever a value in this process. The token answers the possession challenge.
+
+A key that was imported from memory was sealed then (memory_keys.py). It is tested again, and that ciphertext is sent.
 """
 
 from __future__ import annotations
@@ -17,7 +19,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.key_sealing import encode_sealed_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import SealingJob, SealingStore
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyNotFound,
@@ -39,11 +42,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     token_key_match,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, RelayedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
+    KeyItem,
+    PresealedFacts,
+    RelayedKey,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import require_wrapping_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import seal_token_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import (
+    encode_sealed_key,
+    seal_token_key,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import (
     TokenKey,
@@ -56,7 +66,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
     KeyLocation,
     build_predecessor_name,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, session
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, imported_keys, session
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapped, Wrapper
@@ -100,6 +110,8 @@ class TokenKeys(SealingStore):
         self._keys = {item["key"]: _find_key_on_token(item, tokens.get_token(item["key"]), pool) for item in items}
         self._findings = _read_token_certificates(tokens)
         self._wrappers: dict[int, Wrapper] = {}
+        self._state_dir = context.state_dir
+        self._read_only = context.read_only
 
     def examine_key(self, item: KeyItem, missing_ok: bool) -> KeyFacts | None:
         """Return a token key's ID, algorithm and usage; if missing, None with ``missing_ok``, else KeyNotFound."""
@@ -140,11 +152,48 @@ class TokenKeys(SealingStore):
         if key.token is None or key.private is None:
             return
         if key.private.attributes.get("extractable") is False:
+            hint = "" if key.token.capabilities.can_wrap else " (on this token, with through_memory: true)"
             raise NotWrappable(
                 f"the key {key.private.label!r} can never leave its token, not even wrapped (EXTRACTABLE false), so "
-                "it cannot be archived. Generate a new key that can be archived"
+                f"it cannot be archived. Generate a new key that can be archived{hint}"
             )
         self._get_wrapper(key.token).wrap(key.private.handle, repr(key.private.label))
+
+    def can_release_keys(self, item: KeyItem) -> bool:
+        """Return whether the item's token can wrap keys."""
+        token = self._keys[item["key"]].token
+        return token is None or token.capabilities.can_wrap
+
+    def find_presealed(self, item: KeyItem) -> PresealedFacts | None:
+        """Describe the sealed form from before a key's import, unless the host has a receipt for it."""
+        facts = self._keys[item["key"]].facts
+        presealed = presealed_keys.read(self._state_dir, facts.key_id) if facts else None
+        if facts is None or presealed is None:
+            return None
+        receipt = _receipts.read_receipt(self._state_dir, facts.key_id)
+        if receipt is None or receipt.sealed_key != presealed.sealed["digest"]:
+            return PresealedFacts(sealed_key=presealed.sealed["digest"], settings=presealed.settings)
+        if not self._read_only:  # a run was killed just after it had written the receipt
+            presealed_keys.remove(self._state_dir, facts.key_id)
+        return None
+
+    def prove_possession(self, job: SealingJob) -> str:
+        """Have the token answer a key's challenge."""
+        return possession.answer_challenge(card.as_private_key(self._get_private_key(job)), job.key_id, job.challenge)
+
+    def _get_private_key(self, job: SealingJob) -> TokenObject:
+        private = self._keys[job.item["key"]].private
+        if private is None:
+            raise StateError(f"{job.item['key']} was removed while it was being archived: run again")
+        return private
+
+    def _relay_presealed(self, job: SealingJob, presealed: presealed_keys.PresealedKey) -> RelayedKey:
+        """Return the sealed form from before a key's import. A kill may have prevented the key's test."""
+        if presealed.settings != presealed_keys.hash_settings(job.key_owner, job.groups):
+            raise StateError(f"{job.item['key']} was sealed again while it was being archived: run again")
+        if _receipts.read_receipt(self._state_dir, job.key_id) is None:
+            imported_keys.require_single_usage(self._get_private_key(job), job.usage, presealed.accepted)
+        return {**presealed.sealed, "possession": self.prove_possession(job)}
 
     def seal(self, job: SealingJob) -> RelayedKey:
         """Wrap a token key and encrypt it for the archive; return it with the answer to the possession challenge.
@@ -155,6 +204,10 @@ class TokenKeys(SealingStore):
             StateError: The key no longer exists.
             PossessionNotProven: The challenge is not for this key.
         """
+        presealed = presealed_keys.read(self._state_dir, job.key_id)
+        if presealed and not self._get_private_key(job).attributes.get("extractable"):
+            return self._relay_presealed(job, presealed)
+
         require_wrapping_certificates(job.groups)
         key = self._keys[job.item["key"]]
         if key.token is None or key.private is None or key.facts is None:

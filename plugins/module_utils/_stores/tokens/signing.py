@@ -244,10 +244,10 @@ class TokenKeys(ProvingStore):
         key = TokenKey(facts, pair.private, token.pin, self._stored_csrs)
         if facts.bound_usage in usages.SIGNING:
             return key
-        if not token.capabilities.has_session_keys:  # Only a session key can have signed its own CSR.
+        stored = self._stored_csrs.read(facts.key_id)
+        if stored is None and not token.capabilities.has_session_keys:  # It has signed neither there nor in memory.
             return replace(key, on_card=True)
 
-        stored = self._stored_csrs.read(facts.key_id)
         if stored is None:
             return replace(key, stored_csr=shared_csrs.read(token, pair.private.object_id, facts.key_id))
         pem, content, path = stored

@@ -1,0 +1,33 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Tell a host how to seal the keys that pass through its memory into a token, which never releases them again."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+
+
+def build(groups: Sequence[Any] | None, owners: Mapping[str, str]) -> Presealing | None:
+    """Validate the groups, and return them with the owners by location; None if either is empty."""
+    if not groups or not owners:
+        return None
+    options, _warnings = validation.read(_options.RECOVERY_GROUPS, {"recovery_groups": list(groups)})
+    parse_groups(options["recovery_groups"], 1, times.now())
+    return Presealing(recovery_groups=options["recovery_groups"], owners=dict(owners))
+
+
+def has_other_groups(revisions: Sequence[Record], host: str, groups: Iterable[Mapping[str, Any]]) -> bool:
+    """Return whether a group was added or removed since a host archived a key. A handover makes the other changes."""
+    own = [revision for revision in revisions if revision.host == host]
+    archive = own[-1] if own else revisions[0]
+    return {group.name for group in archive.groups} != {str(group.get("name")) for group in groups}
