@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.ge
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     deviations,
+    key_pairs,
     objects,
     probe,
     renaming,
@@ -124,13 +125,14 @@ def check_label_and_id(token: OpenToken, uri: TokenUri) -> None:
     """Raise KeyExists unless a new key may have the label and the ID in the URI.
 
     Raises:
-        OptionError: The URI has no label.
+        OptionError: The URI has no label, or a label or ID that the token does not accept.
     """
     if uri.label is None:
         raise OptionError(
             f"key: no private key has this id; {objects.describe_private_keys(token.objects)}. Name one of these, "
             "generate the key with the card's own tool, or name a new one by object= (its label)"
         )
+    key_pairs.check_name(token.token, uri.label, uri.object_id)
     if token.list_private_keys(uri.label) and renaming.has_fixed_labels(token.capabilities):
         raise KeyExists("this token cannot relabel keys, so it cannot replace one safely; give another object=")
     if token.capabilities.relabelling == "by_id" and token.list_private_keys(uri.label):

@@ -211,6 +211,9 @@ class TokenRotation(RotatingStore):
         if token.leftovers:  # an interrupted switch can leave a second object with a key's ID, which Java refuses
             warnings += destruction.remove_leftovers(token)
             token.read_objects(in_full=True)
+        predecessor_label = build_predecessor_name(TOKEN.get_name(rotation.location), switch.old_key_id)
+        if not token.leftovers:  # a private key that had to stay may need it
+            _remove_orphaned_public_key(token, switch.old_key_id, predecessor_label)
 
         found = certificate_files.read_key_certificates(item["certificate"], switch.key_id, None)
         if not found:
@@ -443,9 +446,12 @@ def _only_signs(key: TokenObject) -> bool:
 def _remove_orphaned_public_key(token: OpenToken, key_id: str, label: str) -> None:
     """Destroy a token's public key with this ID and label if an interrupted run has left it without its private key.
 
-    A partly written public key is destroyed too. A token that does not copy has only one, which is never an orphan.
+    A partly written public key is destroyed too. A token that does not copy has one for its key under any label.
     """
-    if not token.capabilities.can_copy or _find_pair(token, key_id, label) is not None:
+    if _find_pair(token, key_id, label) is not None:
+        return
+    private_keys = [item for item in (*token.objects, *token.leftovers) if item.kind == "private_key"]
+    if not token.capabilities.can_copy and any(private.key_id == key_id for private in private_keys):
         return
     for candidate in token.objects:
         is_same_key = candidate.key_id == key_id or (candidate.key_id is None and candidate.object_id == key_id[:40])

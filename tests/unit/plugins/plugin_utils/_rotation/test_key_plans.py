@@ -167,3 +167,19 @@ def test_a_missing_key_is_never_generated():
     assert plan(HostFacts(None), 1).state == "missing"
     orphaned = plan(HostFacts(None, successor=Successor("new")), 1)
     assert orphaned.step is NextStep.NONE and "there is no key to replace" in str(orphaned.problem)
+
+
+def test_key_with_a_fixed_name_is_renewed_with_a_warning_if_only_its_certificate_is_due():
+    host = facts(has_fixed_name=True, obstacle="Use a new label")
+    assert (plan(host, 1).state, plan(host, 1).warnings) == ("current", ())
+    assert plan(host, 70).step is NextStep.CERTIFY
+    assert "Use a new label" in plan(host, 70).warnings[0]
+    assert plan(host, 70, replace(OPTIONS, reuse_key=True)).warnings == ()
+
+
+@pytest.mark.parametrize("today", [2, 70])
+@pytest.mark.parametrize("criteria", [{"key_ids": ["old"]}, {"compromised": ["old"]}, {"before": day(1)}])
+def test_key_with_a_fixed_name_fails_for_any_other_reason(today, criteria):
+    refused = plan(facts(has_fixed_name=True, obstacle="Use a new label"), today, **criteria)
+    assert refused.step is NextStep.NONE
+    assert "Use a new label" in str(refused.problem)
