@@ -109,9 +109,9 @@ class Statement(Document):
 
     PAYLOAD_TYPE: ClassVar[str]
 
-    def sign(self, signing_key: Any) -> bytes:
-        """Sign the statement with a private key, and return the DSSE envelope."""
-        return dsse.sign(self.dump(), self.PAYLOAD_TYPE, signing_key)
+    def sign(self, signing_key: Any, *, pkcs1: bool = False) -> bytes:
+        """Sign the statement with a private key, and return the DSSE envelope. For ``pkcs1``, see dsse.py."""
+        return dsse.sign(self.dump(), self.PAYLOAD_TYPE, signing_key, pkcs1=pkcs1)
 
     def require(self, expected: Mapping[str, object]) -> None:
         """Raise ApprovalMismatch unless the statement's members have the expected values."""

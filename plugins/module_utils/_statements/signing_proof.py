@@ -68,7 +68,7 @@ def require_proof(private_key: Any, key_id: str) -> bytes:
     except TokenError:
         if not isinstance(private_key, rsa.RSAPrivateKey):
             raise
-        return dsse.sign(SigningProof(key_id).dump(), SigningProof.PAYLOAD_TYPE, private_key, pkcs1=True)
+        return SigningProof(key_id).sign(private_key, pkcs1=True)
     except OptionError as error:
         raise PossessionNotProven(f"key {key_id}: there is no proof of possession for it: {error}") from error
 

@@ -100,7 +100,10 @@ def test_signing_keys_are_generated_certified_and_removed(host: TokenHost, algor
     with logged_in(host) as token:
         assert [item.handle[Attribute.VALUE] for item in token.objects if item.kind == "certificate"] == [certificate]
 
-    assert run(host, {**key, "state": "absent"}, {**other, "state": "absent"})
+    absent = [
+        {"key": item["key"], "pin": host.pin, "state": "absent", "destroy_unarchived": True} for item in (key, other)
+    ]
+    assert run(host, *absent)
     with logged_in(host) as token:
         assert not token.objects and not token.leftovers
 
