@@ -22,9 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import approvals, key_archive
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.pending_requests import PendingRecovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
@@ -61,8 +62,20 @@ class Escrow:
         keys = (_generate_ec_key(), _generate_ec_key(), rsa.generate_private_key(65537, 2048))
         self._keys = release.build_agent_keys(NAME, *keys)
         certificates = [_issue_certificate(key) for key in keys]
-        self._agent = RecoveryAgent(NAME, self._keys.agent_id, self._keys.signer_id, *certificates)
-        self.groups = (RecoveryGroup(NAME, 1, (self._agent,)),)
+        encryption, signing, wrapping = (item.public_bytes(Encoding.PEM).decode() for item in certificates)
+        agent = AgentOption(
+            name=NAME,
+            encryption_certificate=encryption,
+            signing_certificate=signing,
+            wrapping_certificate=wrapping,
+            post_quantum_certificate=None,
+        )
+        group = GroupOption(
+            name=NAME, threshold=1, agents=[agent], lost=None, successors=None, recipient=None, prover=None
+        )
+        self.group_options = [group]
+        self.groups = parse_groups(self.group_options, minimum_threshold=1, now=None)
+        self._agent = self.groups[0].agents[0]
         self.expires = times.format_time(times.now() + _LIFETIME)
 
     def build_archive(self, location: str, facts: KeyFacts, sealed: key_archive.RelayedKey) -> Archive:
@@ -107,7 +120,7 @@ class Escrow:
             created=times.format_time(times.now()),
             expires=self.expires,
             one_time_key=ephemeral_key.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo),
-            requester_certificate=_issue_certificate(_generate_ec_key()),
+            requester_certificate=_issue_certificate(_generate_ec_key()).public_bytes(Encoding.DER),
             places=(archive.record.place,),
             token_key=token_key,
             token_key_hash=token_key_hash,
@@ -142,9 +155,9 @@ def _generate_ec_key() -> ec.EllipticCurvePrivateKey:
     return ec.generate_private_key(ec.SECP256R1())
 
 
-def _issue_certificate(key: Any) -> bytes:
-    """Return a self-signed DER certificate."""
+def _issue_certificate(key: Any) -> x509.Certificate:
+    """Return a self-signed certificate."""
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, NAME)])
     builder = x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
-    builder = builder.not_valid_before(times.now()).not_valid_after(times.now() + _LIFETIME)
-    return builder.sign(key, hashes.SHA256()).public_bytes(Encoding.DER)
+    builder = builder.not_valid_before(times.now() - _LIFETIME).not_valid_after(times.now() + _LIFETIME)
+    return builder.sign(key, hashes.SHA256())

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ro
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_plan
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import KeyToInstall
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, Presealing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_info import NeededOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal.escrow import NAME, Archive, Escrow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal.workspace import Workspace
@@ -116,6 +116,8 @@ class Trial:
         with self._call(item) as context:
             store = TokenStorage(context)
             (spec,) = key_plan.read_key_specs([item], {TOKEN: store})
+            presealing = Presealing(recovery_groups=self.escrow.group_options, owners={spec.key: NAME})
+            spec = replace(spec, presealing=presealing)
             (existing,) = store.find_existing_keys([spec])
             decision = key_plan.decide(spec, existing, store, is_expected=False)
             store.check_decision(decision)
@@ -132,7 +134,8 @@ class Trial:
             facts = store.examine_key(item, missing_ok=True)
             if facts is None:
                 raise TokenMisbehaved(_KEY_LOST)
-            store.require_sealable(item)
+            if store.find_presealed(item) is None:
+                store.require_sealable(item)
             challenge, expected = possession.generate_challenge(facts.public_key, key_id)
             sealed = store.seal(SealingJob(item, key_id, self.usage, NAME, self.escrow.groups, challenge))
         possession.check_answer(expected, sealed["possession"])
@@ -175,6 +178,7 @@ class Trial:
     @contextlib.contextmanager
     def _call(self, item: dict[str, object]) -> Iterator[StoreContext]:
         """Yield the context of one call to the host, and log out afterwards."""
+        self.workspace.reset_library()
         with token_errors("using the token"), contextlib.ExitStack() as stack:
             yield StoreContext([item], self.workspace.state_dir, read_only=False, stack=stack)
 

@@ -30,7 +30,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import destruction, switch_notes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, leftovers, objects, uri
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
+    deviations,
+    key_pairs,
+    leftovers,
+    objects,
+    uri,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts, token_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
@@ -81,9 +88,18 @@ class Workspace:
         """Create the directory, durably."""
         safe_files.create_private_directory(self.state_dir)
 
+    def reset_library(self) -> None:
+        """Load a library anew if one step leaves it unfit for the next. Each real step has a process of its own."""
+        for _facts, token in libraries.list_tokens(libraries.load(self.library)):
+            known = deviations.find(token)
+            if known.repeats_handles or known.blocks_after_refused_decryption:
+                libraries.unload(self.library)
+                return
+
     @contextlib.contextmanager
     def open_token(self) -> Iterator[OpenToken]:
         """Log in to the token, and read its objects."""
+        self.reset_library()
         requested = RequestedKey(self.key, uri.parse_key(self.key), self.pin)
         with token_errors(f"using the token {self.facts.label!r}"), OpenTokens([requested], None) as tokens:
             (token,) = tokens.all

@@ -112,3 +112,17 @@ def find(token: Any) -> Deviations:
         if name in _KNOWN:
             return _KNOWN[name]
     return Deviations()
+
+
+def has_fixed_slots(token: Any) -> bool | None:
+    """Return whether a new key may replace the one in its slot; None if that is not known of this token.
+
+    Such a card can have keys that its token does not list: in a second token, or without a certificate.
+    """
+    # These give each new key an unused ID. The last is the SmartCard-HSM (OpenSC, pkcs15-sc-hsm.c).
+    if token.model in ("YubiHSM", "NetHSM") or token.manufacturer_id == "www.CardContact.de":
+        return False
+    # OpenPGP, PIV and identity cards in OpenSC, and PIV in Yubico's ykcs11
+    if token.model.startswith(("PKCS#15 emulated", "YubiKey")):
+        return True
+    return None

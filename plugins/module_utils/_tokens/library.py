@@ -160,6 +160,11 @@ def load(path: str) -> Any:
         ) from error
 
 
+def unload(path: str) -> None:
+    """Finalize a library that has no open session, so that ``load`` initializes it again."""
+    pkcs11.unload(path)
+
+
 @functools.cache  # A second initialization is an error.
 def _load_nss(path: str, parameters: str) -> Any:
     """Load NSS's softokn and initialize it with these parameters, which python-pkcs11 cannot pass."""

@@ -31,7 +31,7 @@ def test_keys_on_tokens_and_a_token_that_does_not_enforce(tmp_path: Path) -> Non
     state = str(tmp_path / "state")
     key = {"key": sound.uri("ops", object="sign"), "pin": pins["pin"], "usage": "signature", "algorithm": "ec-p256"}
     audited = [
-        {"uri": sound.uri("ops"), "pin": pins["pin"], "probe": True},
+        {"uri": sound.uri("ops"), "pin": pins["pin"], "probe": True, "rehearse": True},
         {"uri": unsound.uri("NSS%20Certificate%20DB"), "pin": unsound.pins["pin"], "probe": True},
     ]
     audit = {
@@ -46,7 +46,10 @@ def test_keys_on_tokens_and_a_token_that_does_not_enforce(tmp_path: Path) -> Non
         },
     }
     make = local_play.task("hsm_token", tokens=[{"uri": sound.uri("ops"), **pins}], state_dir=state)
-    output = controller.run(host, [make, local_play.task("private_key", keys=[key], state_dir=state), audit])
+    unrehearsed = {"ansible.builtin.assert": {"that": "__keyops_audit_probed.results[0].tokens[0].rehearsal == []"}}
+    output = controller.run(
+        host, [make, local_play.task("private_key", keys=[key], state_dir=state), audit, unrehearsed]
+    )
     outcome = json.loads((tmp_path / "audit" / "audit.json").read_text())
     (row,) = outcome["keys"]
     assert (row["protection"], row["usage"], row["algorithm"]) == ("token", "signature", "ec-p256")
