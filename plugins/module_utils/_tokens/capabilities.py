@@ -24,6 +24,7 @@ class Capabilities:
     Attributes:
         has_session_keys: Whether a key that is generated for a session is known to vanish with it.
         can_copy: Whether objects can be copied.
+        merges_copies: Whether a stored copy of a stored key overwrites its original.
         relabelling: How a label is changed without a copy.
         has_data_objects: Whether private data objects can be stored.
         can_wrap: Whether a private key can be wrapped under an AES session key. ``wrapping.Wrapper`` tests the details.
@@ -34,6 +35,7 @@ class Capabilities:
 
     has_session_keys: bool
     can_copy: bool
+    merges_copies: bool
     relabelling: Relabelling
     has_data_objects: bool
     can_wrap: bool
@@ -53,6 +55,7 @@ def read(library: str, token: Any) -> Capabilities:
     return Capabilities(
         has_session_keys=has_session_keys,
         can_copy=can_copy,
+        merges_copies=known.merges_copies,
         relabelling=known.relabelling if calls.can_set_attributes(library) else "none",
         has_data_objects=can_create and not known.refuses_private_data,
         can_wrap=has_session_keys and calls.can_wrap_keys(library) and "AES_KEY_GEN" in mechanisms,

@@ -27,6 +27,7 @@ class Deviations:
 
     Attributes:
         refuses_copies: C_CopyObject exists, but always fails.
+        merges_copies: A second stored object with the same key overwrites the first.
         refuses_import: C_CreateObject exists, but takes no private key.
         refuses_private_data: C_CreateObject exists, but takes no private data object.
         relabelling: What C_SetAttributeValue does for a label, if that function exists.
@@ -46,6 +47,7 @@ class Deviations:
     """
 
     refuses_copies: bool = False
+    merges_copies: bool = False
     refuses_import: bool = False
     refuses_private_data: bool = False
     relabelling: Relabelling = "in_place"
@@ -91,6 +93,8 @@ _KNOWN = {
         blocks_after_refused_decryption=True,  # observed on swtpm
         repeats_handles=True,  # token.c, token_add_tobject
     ),
+    # NSS softokn 3.87
+    "NSS 3": Deviations(merges_copies=True),  # observed
     # github.com/OpenSC/OpenSC, src/libopensc/
     "piv_II": Deviations(adds_decrypt_to_signing_keys=True),  # pkcs15-piv.c
 }

@@ -61,9 +61,14 @@ def has_fixed_labels(capabilities: Capabilities) -> bool:
     return not capabilities.can_copy and capabilities.relabelling == "none"
 
 
+def can_relabel(capabilities: Capabilities) -> bool:
+    """Return whether any stored key can get another label, in place or as a separate copy."""
+    return not has_fixed_labels(capabilities) and not capabilities.merges_copies
+
+
 def find_obstacle(private: TokenObject, capabilities: Capabilities) -> str | None:
     """Return why a private key cannot be relabelled, or None if it can."""
-    if has_fixed_labels(capabilities):
+    if not can_relabel(capabilities):
         return "the token can neither copy nor relabel keys"
     if not capabilities.can_copy or private.attributes.get("modifiable"):
         return None

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import itertools
+from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
@@ -19,6 +20,15 @@ from hsm.token_host import TokenHost
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal import report
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import hsm_info
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations
+
+#: No durable step has this number.
+NO_KILL = 0
+
+
+def rehearse_in_process(host: TokenHost) -> list:
+    with in_process.fresh_library(host.store.library, host.store.environment):
+        return hsm_info.run(HostTask(build_options(host))).results[0]["tokens"][0]["rehearsal"]
 
 
 def list_state(host: TokenHost) -> list[Path]:
@@ -73,15 +83,26 @@ def test_no_key_is_generated_on_a_card_that_could_lose_one(tmp_path: Path, kind:
     assert not (host.state / "rehearsals").exists()
 
 
+@pytest.mark.full
+@pytest.mark.parametrize(("is_known", "reason"), [(True, "neither copy nor relabel"), (False, "so the key is kept")])
+def test_a_key_is_not_destroyed_as_its_own_copy(tmp_path: Path, monkeypatch, is_known: bool, reason: str) -> None:
+    """NSS stores a key and its copy as one object, and so may a library that has no entry among the deviations."""
+    host = token_host.nss(tmp_path)
+    monkeypatch.setattr(report, "_KEYS", [("key_transport", "rsa-2048")])
+    monkeypatch.setattr(report, "_OPERATIONS", {"rotation": report._OPERATIONS["rotation"]})
+    if not is_known:
+        monkeypatch.delitem(deviations._KNOWN, "NSS 3")
+    (row,) = durable_steps.run_until_step(partial(rehearse_in_process, host), NO_KILL).value
+    assert row["outcome"] == "not_possible"
+    assert reason in row["detail"]
+
+
 def kill_and_clean_up(host: TokenHost, usage: str, operation: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Kill the rehearsal of one operation after each change to the token; the next must leave only the user's key."""
     assert host.run(host.key("web", usage="signature"))["changed"]
     before = (list_objects(host), list_state(host))
     monkeypatch.setattr(report, "_OPERATIONS", {operation: report._OPERATIONS[operation]})
-
-    def run_module() -> None:
-        with in_process.fresh_library(host.store.library, host.store.environment):
-            hsm_info.run(HostTask(build_options(host)))
+    run_module = partial(rehearse_in_process, host)
 
     for number in itertools.count(1):
         monkeypatch.setattr(report, "_KEYS", [(usage, "ec-p256")])
@@ -89,7 +110,7 @@ def kill_and_clean_up(host: TokenHost, usage: str, operation: str, monkeypatch: 
         if not ending.was_killed:
             break
         monkeypatch.setattr(report, "_KEYS", [])
-        durable_steps.run_until_step(run_module, 0)
+        durable_steps.run_until_step(run_module, NO_KILL)
         assert (list_objects(host), list_state(host)) == before, f"killed after step {number}"
     assert number > 2
 

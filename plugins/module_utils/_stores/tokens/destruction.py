@@ -42,6 +42,11 @@ def destroy_duplicate(pair: Pair, remaining: TokenObject) -> None:
     Raises:
         TokenError, KeyUnreadable, HalvesDiffer: The remaining copy does not work, or the token refuses.
     """
+    if pair.private.handle.handle == remaining.handle.handle:
+        raise TokenError(
+            f"the token has merged the key {pair.private.label!r} with its copy {remaining.label!r}, so the key is "
+            "kept. Keys cannot be rotated safely on this token; declare a new key with another label"
+        )
     _verify(remaining)
     permit = key_removal.grant(str(remaining.key_id), Circumstances(has_verified_copy=True))
     if permit is not None:

@@ -150,7 +150,7 @@ class TokenRotation(RotatingStore):
 
     def has_fixed_name(self, rotation: Rotation) -> bool:
         """Return whether the token can neither copy nor relabel keys."""
-        return renaming.has_fixed_labels(self._get_token(rotation).capabilities)
+        return not renaming.can_relabel(self._get_token(rotation).capabilities)
 
     def can_keep(self, rotation: Rotation, current: StoredKey) -> bool:
         """Return false for a signing key that cannot be relabelled. ``check_replaceable`` refuses other such keys."""
@@ -255,7 +255,7 @@ class TokenRotation(RotatingStore):
         obstacle = renaming.find_obstacle(private, capabilities)
         if obstacle is None:
             return None
-        if renaming.has_fixed_labels(capabilities):
+        if not renaming.can_relabel(capabilities):
             return f"{obstacle}, so no successor can take this key's label. {_offer_new_label()}"
         if not _only_signs(private):
             return f"{obstacle}. {_offer_recovery(current)}"
