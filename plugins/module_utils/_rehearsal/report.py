@@ -11,6 +11,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -44,6 +45,8 @@ _OPERATIONS: dict[str, Callable[[Trial], str | None]] = {
     "recovery": Trial.recover,
 }
 _NONSIGNING_OPERATIONS = ("archiving", "recovery")
+#: The URI and the option with which an error message begins.
+_SUBJECT_PREFIX = re.compile(r"^(\S+: )+")
 #: These say nothing about what the token can do, and fail the task.
 _HOST_ERRORS = (FileError, MissingLibrary, WrongPin)
 
@@ -91,7 +94,7 @@ def _plan_trials(workspace: Workspace) -> list[tuple[Trial, str]]:
 def _rehearse_operation(trial: Trial, operation: str) -> RehearsalRow:
     """Try an operation with one set of options after another, until it works or none is left."""
     options: NeededOptions | None = {}
-    reasons: dict[bool, str] = {}  # The last error without through_memory, and the last with it.
+    reason = ""
     while options is not None:
         attempt = replace(trial, options=options)
         try:
@@ -99,12 +102,13 @@ def _rehearse_operation(trial: Trial, operation: str) -> RehearsalRow:
         except _HOST_ERRORS:
             raise
         except KeyopsError as error:
-            reasons["through_memory" in options] = str(error).removeprefix(f"{trial.workspace.key}: ")
+            # through_memory is meant for archives. For other operations, the error without it explains more.
+            if "through_memory" not in options or operation in _NONSIGNING_OPERATIONS:
+                reason = _SUBJECT_PREFIX.sub("", str(error))
             options = _choose_next_options(attempt, error)
         finally:
             trial.workspace.clear_token()
 
-    reason = ". With through_memory: ".join(dict.fromkeys(reasons.values()))
     return _build_row(trial, operation, "not_possible", f"not possible, because {reason}")
 
 

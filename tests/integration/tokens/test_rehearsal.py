@@ -125,7 +125,16 @@ def test_the_next_rehearsal_cleans_up_after_a_kill(tmp_path: Path, monkeypatch, 
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("device", ["yubihsm", "nethsm"])
-def test_the_next_rehearsal_cleans_up_a_device_after_a_kill(tmp_path: Path, monkeypatch, device: str) -> None:
+@pytest.mark.parametrize(
+    ("device", "usage", "operation"),
+    [
+        ("yubihsm", "signature", "rotation"),
+        ("yubihsm", "key_agreement", "recovery"),
+        ("nethsm", "signature", "rotation"),
+    ],
+)
+def test_the_next_rehearsal_cleans_up_a_device_after_a_kill(
+    tmp_path: Path, monkeypatch, device: str, usage: str, operation: str
+) -> None:
     with getattr(devices, device)(tmp_path) as host:
-        kill_and_clean_up(host, "signature", "rotation", monkeypatch)
+        kill_and_clean_up(host, usage, operation, monkeypatch)

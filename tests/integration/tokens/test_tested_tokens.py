@@ -65,20 +65,26 @@ def format_table_rows(name: str, rows: list[dict]) -> list[str]:
     return [f"| {name} | {key} | {' | '.join(cells.values())} |" for key, cells in cells_by_key.items()]
 
 
+def list_contents(host: TokenHost) -> list[object]:
+    """Return the token's objects, also as a stand-in has them, and the host's state files."""
+    answer = host.store.call("hsm_info", **build_options(host, rehearse=False))
+    in_device = host.list_objects() if isinstance(host, devices.DeviceHost) else []
+    return [*answer["results"][0]["tokens"][0]["objects"], *in_device, *sorted(host.state.glob("*/*"))]
+
+
 @pytest.mark.parametrize("name", TOKENS)
-def test_the_table_shows_the_report_and_the_token_stays_empty(tmp_path: Path, name: str) -> None:
+def test_the_table_shows_the_report_and_the_token_is_unchanged(tmp_path: Path, name: str) -> None:
     with TOKENS[name](tmp_path) as host:
+        if name in ("YubiHSM 2", "NetHSM", "TPM"):
+            assert host.run(host.key("web", usage="signature"))["changed"]
+        before = list_contents(host)
         rows = read_rows(rehearse(host))
         table_rows = format_table_rows(name, rows)
         print(*table_rows, sep="\n")
         for row in rows:
             print(row["usage"], row["algorithm"], row["operation"], row["detail"])
 
-        afterwards = host.store.call("hsm_info", **build_options(host, rehearse=False))
-        assert afterwards["results"][0]["tokens"][0]["objects"] == []
-        if isinstance(host, devices.DeviceHost):
-            assert host.list_objects() == []
-        assert not list(host.state.glob("*/*"))
+        assert list_contents(host) == before
 
     lines = read_sections("docs/reference/tokens.md")["Kinds of tokens"].splitlines()
     assert [line for line in lines if line.startswith(f"| {name} | `")] == table_rows
