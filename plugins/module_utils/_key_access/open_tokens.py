@@ -92,11 +92,6 @@ class OpenToken:
         """What the token can do. Asking changes nothing on it."""
         return capabilities.read(self.library, self.token)
 
-    @cached_property
-    def can_copy_objects(self) -> bool:
-        """Whether the token supports C_CopyObject. Smart cards do not, and they also store session objects for good."""
-        return self.capabilities.can_copy
-
     def read_objects(self, in_full: bool = False) -> None:
         """Read the token's objects in one pass; raise TokenError if the token fails.
 
