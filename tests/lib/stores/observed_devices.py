@@ -61,8 +61,7 @@ class Devices(Files):
         self.host = host
         self.algorithm = algorithm
         self.libraries = (host.store.library,)
-        self._destination = {"key": host.uri("mail"), "pin": host.pin, **options}
-        self.item = {**self._destination, "certificate_on_token": True}
+        self.item = {"key": host.uri("mail"), "pin": host.pin, "certificate_on_token": True, **options}
 
     def run(self, action: str, **options: object) -> dict:
         """Run the task in a fork. The libraries start threads, after which this process could not be forked safely."""
@@ -85,12 +84,21 @@ class Devices(Files):
         return {key_id for _label, key_id in self._list_keys("PRIVATE_KEY")}
 
     def locate(self, key_id: str) -> dict:
-        return self._destination
+        return {**self.item, "certificate": str(self.bench.certificate)}
+
+    def is_between_names(self, old_id: str) -> bool:
+        """A NetHSM's names are unique, so the old key must leave before its successor arrives."""
+        labels = {label for label, _key_id in self._list_keys("PRIVATE_KEY")}
+        return self.host.store.library.endswith("libnethsm_pkcs11.so") and labels == {
+            f"mail.{old_id[:16]}",
+            "mail.next",
+        }
 
     def check_companions(self) -> None:
         """Check that each private key has one public key and certificate under its label, and no other is left."""
         keys = self._list_keys("PRIVATE_KEY")
-        assert self._list_keys("PUBLIC_KEY") == keys
+        public_keys = self._list_keys("PUBLIC_KEY")
+        assert public_keys == keys, (public_keys, keys)
         certificates = [(label, x509.load_der_x509_certificate(der)) for label, der in self._list("CERTIFICATE")]
         certified = sorted((label, _identify(certificate.public_key())) for label, certificate in certificates)
         assert certified == keys, (certified, keys)

@@ -66,6 +66,10 @@ class Files:
         """Run a task that must succeed."""
         return self.bench.succeed(action, **options)
 
+    def is_between_names(self, old_id: str) -> bool:
+        """Return whether the store cannot switch keys without a gap, and has both keys ready in that gap."""
+        return False
+
     def check_companions(self) -> None:
         """Check what the store keeps beside its private keys."""
 

@@ -66,6 +66,7 @@ class Lifecycle:
         self.bench = store.bench
         self.stride = stride
         self.decrypts = usage in ("key_agreement", "key_transport")
+        self.may_decrypt = self.decrypts or "signing_key_does_not_decrypt" in store.item.get("accept_findings", [])
         self.item = {**store.item, "usage": usage, "algorithm": store.algorithm}
         if store.has_certificates:
             purpose = "emailProtection" if self.decrypts else "serverAuth"
@@ -96,15 +97,15 @@ class Lifecycle:
 
         def check_killed() -> None:
             in_use = self.store.list_in_use()
-            assert in_use
-            assert old in self.store.list_all() or not self.decrypts
+            assert in_use or self.store.is_between_names(old_id)
+            assert old in self.store.list_all() or not self.may_decrypt
             if self.decrypts:
                 assert self._list_archived().issuperset(in_use)
 
         def check_done() -> None:
             (new,) = self.store.list_in_use()
             assert new != old
-            assert self.store.list_all() == ({old, new} if self.decrypts else {new})
+            assert self.store.list_all() == ({old, new} if self.may_decrypt else {new})
             self._check_usable(new)
 
         self._run("rotated_keys", {**self.options, "key_ids": [old_id]}, check_killed, check_done)
@@ -130,15 +131,20 @@ class Lifecycle:
             assert self.store.list_all() == (set() if "format" in self.item else others)
             self.store.check_companions()
 
-        options = {**self.options, "keys": [{**self.item, "state": "absent"}]}
+        item = {**self.item, "state": "absent"}
+        if self.may_decrypt and not self.decrypts:
+            item["destroy_unarchived"] = True
+        options = {**self.options, "keys": [item]}
         self._run("provisioned_keys", options, check_killed, check_done)
 
     def recover(self, key_id: str) -> None:
         """Have two agents recover the key to its location."""
         firm = self.bench.firm
-        keys = [{"key_id": key_id, **self.store.locate(key_id)}]
+        destination = [self.store.locate(key_id)]
+        requested = [{**item, "key_id": key_id} for item in key_options(destination, "recovery_request")]
+        keys = [{**item, "key_id": key_id} for item in key_options(destination, "key_recovery")]
         requester = firm.scene.requester(self.bench.host)
-        asked = self.store.run("recovery_request", keys=keys, key_owner="owner", reason="a test", **requester)
+        asked = self.store.run("recovery_request", keys=requested, key_owner="owner", reason="a test", **requester)
         for name in ("anna", "ben"):
             firm.people[name].approve(firm.path, asked["request_id"], "owner")
 
@@ -147,6 +153,7 @@ class Lifecycle:
 
         def check_done() -> None:
             assert self.store.list_in_use() == [key_id[:ID_DIGITS]]
+            self.store.check_companions()
 
         self._run("key_recovery", {"request_id": asked["request_id"], "keys": keys}, check_killed, check_done)
 
