@@ -415,8 +415,8 @@ def mark_removed(item: TokenObject, label: str | None = None) -> None:
 
     A certificate also gets a new ID, because cards refuse duplicates.
     """
-    if deviations.find(item.handle.session.token).relabelling == "by_id":
-        return  # It is destroyed in one step, and a new ID for a certificate would rename its key.
+    if item.kind == "certificate" and deviations.find(item.handle.session.token).relabelling == "by_id":
+        return  # It is destroyed in one step, and a new ID would rename its key.
     label = label or _build_removed_label(item.label)
     with contextlib.suppress(PKCS11Error):  # An unmodifiable object keeps its label, and is destroyed in one step.
         if item.label != label:
