@@ -347,7 +347,8 @@ def _offer_new_label() -> str:
     declare = offer("add an item with a new label (object=) and its own paths for certificate and CSR", "investigate")
     return (
         f"To change to a new key, {declare}, and run provision. Then configure its services, or a CA's issuers, with "
-        "that key. Once no data or certificate depends on the old key, set state: absent in its item, and run provision"
+        "that key. Once no data or certificate depends on the old key, set state: absent in its item, and run "
+        "provision. Until then, provision fails for the old key if that is banned"
     )
 
 
