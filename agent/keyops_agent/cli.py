@@ -117,7 +117,11 @@ def _choose_directory(chosen: Path | None) -> AgentDirectory:
 @click.argument("letter", nargs=-1)
 @_directory_option
 @click.option("--decline", metavar="REASON", help="Decline, with a reason for the officer.")
-@click.option("--allow-file", is_flag=True, help="Allow a key from a hardware token to be recovered into a file.")
+@click.option(
+    "--allow-file",
+    is_flag=True,
+    help="Allow a key from a hardware token to be recovered into a file, or through memory.",
+)
 @click.option("--output", type=_PATH, help="Directory for the reply. [default: that of the letter]")
 @_vault_option
 def answer(

@@ -33,7 +33,8 @@ options:
   allow_file:
     description:
       - Allow keys that were archived from a token to be recovered to files, if the recovery request specifies that.
-      - Otherwise no share is released for such a key. Recovery to a token does not require this option.
+      - Otherwise no share is released for such a key. Recovery to a token requires this option only if the
+        request has the key pass through the host's memory.
     type: bool
     default: false
 extends_documentation_fragment:

@@ -131,10 +131,12 @@ def _open_destinations(task: HostTask[protocol.Options], state_dir: str) -> Iter
         if item["pin"] is not None and location.capabilities.unlocked_by != "pin":
             raise OptionError(f"pin: key {item['key_id'][:16]}... is recovered into a file, not a token; leave it out")
 
+    algorithms = task.read_relay(protocol.CREATE).get("algorithms", {})
     with contextlib.ExitStack() as stack:
         unwrapping = None
         for kind, group in group_by_kind(items, lambda item: _get_location(item).kind).items():
-            context = StoreContext(group, state_dir, task.check_mode, stack)
+            described = [{**item, "algorithm": algorithms.get(item["key_id"])} for item in group]
+            context = StoreContext(described, state_dir, task.check_mode, stack)
             unwrapping = open_destination(kind, context) or unwrapping
         yield unwrapping
 

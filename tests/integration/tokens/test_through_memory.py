@@ -26,7 +26,9 @@ from simulation.player import playbooks
 from simulation.player.runs import Outcome, Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmError,
     FileNotAllowed,
+    NotWrappable,
     OptionError,
     QuorumNotReached,
     VaultError,
@@ -264,3 +266,17 @@ def test_single_modules_generate_and_archive_a_key(tmp_path):
         archiving = {"key_owner": host.name, "recovery_groups": scene.groups()}
         host.run("private_key", keys=keys, **archiving)
         assert host.run("key_archive", keys=[device.key("mail", algorithm=None)], **archiving)["changed"]
+
+
+def test_agents_are_not_asked_for_a_key_that_the_token_cannot_use(tmp_path):
+    scene = story.create_scene(tmp_path)
+    host = scene.machine("mail1")
+    key_id = scene.generate(host)
+    scene.archive(host)
+    with devices.nethsm(tmp_path) as device:
+        host.store = device.store
+        item = {"key_id": key_id, "key": device.uri("mail"), "pin": device.pin}
+        with pytest.raises(NotWrappable, match="through_memory: true"):
+            scene.ask(host, [], keys=[item])
+        with pytest.raises(AlgorithmError, match="no ECDH"):
+            scene.ask(host, [], keys=[{**item, "through_memory": True}])

@@ -41,7 +41,8 @@ class TargetToken:
         self._imports = allows_import and not memory_keys.can_wrap(self._token)
         with key_in_errors(context.items[0]["key"]):
             if self._imports:
-                memory_keys.check_can_import(self._token)
+                for item in context.items:
+                    memory_keys.check_can_import(self._token, item.get("algorithm"))
             elif not self._token.capabilities.has_session_keys:
                 raise NotWrappable(
                     "this token or card cannot unwrap keys. Set through_memory: true in each key's item, to import it "
