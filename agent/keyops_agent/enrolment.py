@@ -124,7 +124,9 @@ def generate_keys(
         csr_items.append(_build_csr_item(agent_dir, kind, key_item))
 
     state_dir = str(agent_dir.path / "state")
-    key_options = key_protocol.Options(keys=key_items, state_dir=state_dir, policy=None, recovery_groups=[])
+    key_options = key_protocol.Options(
+        keys=key_items, state_dir=state_dir, policy=None, recovery_groups=[], key_owner=None
+    )
     private_key.run(HostTask(key_options))
     csr_options = csr_protocol.Options(keys=csr_items, state_dir=state_dir, policy=None)
     csr.run(HostTask(csr_options))

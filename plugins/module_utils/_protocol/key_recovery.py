@@ -94,6 +94,8 @@ class RecoverRequest(KeysRequest, DiskKeys, _OptionalRequest):
 class _OptionalReply(TypedDict, total=False):
     #: By key ID, the attributes of its file after this step.
     files: dict[str, KeyFileFacts]
+    #: With ``files``, the IDs of the keys that the open request brings into a token through memory.
+    imported: list[str]
     #: By the ID of each present key, the PEM certificates in its file ``certificate``.
     installed: dict[str, str]
 

@@ -204,6 +204,8 @@ def _recover(
     if installed:
         reply["installed"] = installed
     if relay.get("describe_files"):
+        pending = pending_requests.find(state_dir, task.params["request_id"])
+        reply["imported"] = sorted(filter(pending.request.is_for_import, recovered_ids)) if pending else []
         reply["files"] = {target.key_id: key_file_facts.read(target.path) for target in targets if target.path}
     return FlowResult(changed, rows, diff=diff, relay=reply, warnings=warnings + chains.warnings)
 

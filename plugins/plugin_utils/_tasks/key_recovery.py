@@ -242,7 +242,7 @@ def _compare_with_policy(
         file = files.get(key_id, UNKNOWN_FILE)
         key_storage.check_reported(file)
         file = _complete_file_facts(file, item)
-        through_memory = bool(item.get("through_memory"))
+        through_memory = key_id in reply.relay.get("imported", ())
         destinations.append(recovery_policy.Destination(key_id, revisions[-1].usage, item["key"], file, through_memory))
     outcome = recovery_policy.check_destinations(policy, destinations)
     return outcome.warnings, outcome.rules

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     RecordMismatch,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_similar_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -130,7 +130,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     policy_warnings, violations = _compare_with_policy(task.policy, items, requested)
     warnings += policy_warnings
-    warnings += _warn_of_unextractable_keys(items)
+    warnings += _warn_of_unextractable_keys(items, reply.relay["envelope"])
     warnings += disk_requests.list_doubts(task.vault, disk_keys)
     warnings += known_heads.list_warnings(task.vault)
     warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids))
@@ -164,12 +164,17 @@ def _write_letters(task: ControllerTask[protocol.Options], result: TaskResult) -
     return add_warnings({**result, "changed": changed, "letter_lines": dispatch.lines}, dispatch.warnings)
 
 
-def _warn_of_unextractable_keys(items: Iterable[protocol.KeyItem]) -> list[str]:
+def _warn_of_unextractable_keys(items: Sequence[protocol.KeyItem], envelope: str) -> list[str]:
     """Return a warning for each key that its destination would never release again."""
+    request = None  # check mode creates none
+    if envelope and any(item.get("through_memory") for item in items):
+        payload = dsse.read_unverified_payload(canonical.decode_base64(envelope), RecoveryRequest.PAYLOAD_TYPE)
+        request = RecoveryRequest.parse(payload)
     warnings = []
     for item in items:
-        if item.get("through_memory"):
-            continue  # an imported key is never extractable
+        is_imported = request.is_for_import(item["key_id"]) if request else item.get("through_memory")
+        if is_imported:
+            continue  # it is never extractable
         if KeyLocation.parse(item["key"] or "").capabilities.wraps_keys and not item["extractable"]:
             warnings.append(
                 f"{item['key']}: once recovered, the key {item['key_id'][:16]}... cannot be archived to a new group, "

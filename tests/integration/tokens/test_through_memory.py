@@ -251,7 +251,9 @@ def test_key_from_a_token_that_wraps_needs_every_agents_consent(tmp_path):
             with pytest.raises(QuorumNotReached):
                 host.run("key_recovery", request_id=request_id, keys=[item])
             agent.approve(scene.vault_path, request_id, host.name, allow_file=True)
-        host.run("key_recovery", request_id=request_id, keys=[item])
+        policy = {"usages": {"key_agreement": {"through_memory": "never"}}}
+        recovered = host.run("key_recovery", request_id=request_id, keys=[item], policy=policy)
+        assert "through_memory" in str(recovered["warnings"])
         assert [(key.key_id, key.is_exportable) for key in device.list_objects("key")] == [(row["key_id"], False)]
 
 
