@@ -128,12 +128,7 @@ class Declaration:
     @property
     def allows_memory(self) -> bool:
         """Whether the item turns ``through_memory`` on."""
-        spec = {"through_memory": _options.KEY_ON_TOKEN["through_memory"]}
-        try:
-            values, _warnings = typed.read(spec, {"through_memory": self.options.get("through_memory", False)})
-        except OptionError:
-            return False  # the modules refuse the item
-        return values.get("through_memory") is True
+        return typed.is_true(self.options.get("through_memory"))
 
     @property
     def is_archived(self) -> bool:

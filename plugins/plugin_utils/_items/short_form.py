@@ -19,7 +19,7 @@ from typing import Any, cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed_values, unknown_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed, typed_values, unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import PURPOSES, DeclaredKey
 
 
@@ -176,7 +176,7 @@ def _check_extended_key_usage(value: object, purposes: list[str]) -> None:
 
 
 def _check_certificate_authority(value: object, purpose: str) -> None:
-    is_authority = str(value).lower() in ("true", "yes", "on", "y", "t", "1")  # as Ansible reads a boolean
+    is_authority = typed.is_true(value)
     if is_authority != (purpose == "ca"):
         raise OptionError(
             f"certificate_authority: {str(is_authority).lower()} contradicts purpose: {purpose}; remove the option, or "

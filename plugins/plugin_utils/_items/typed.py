@@ -39,6 +39,11 @@ class _Problems:
     warnings: list[str] = field(default_factory=list)
 
 
+def is_true(value: object) -> bool:
+    """Return whether Ansible would read a value as the boolean true."""
+    return str(value).lower() in ("true", "yes", "on", "y", "t", "1")
+
+
 def read(spec: ArgumentSpec, options: Mapping[str, Any]) -> tuple[dict[str, Any], list[str]]:
     """Normalize a task's options as users type them (``RSA-3072``, ``24 h``) to what the argument spec expects.
 

@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import pytest
 from guarded.bench import read_messages
+from hsm import devices
 from hsm.token_site import TokenSite, get_key_id
+from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 
 NO_MEMORY = {"all_usages": {"through_memory": "never"}}
@@ -54,3 +56,26 @@ def test_forbidden_memory_stops_rotation_but_not_recovery(tmp_path):
         agent.approve(site.vault_path, request["request_id"], "owner")
     recovered = site.succeed("key_recovery", request_id=request["request_id"], keys=keys, policy=NO_MEMORY)
     assert recovered["changed"] and RULE in read_messages(recovered)
+
+
+@pytest.mark.full
+def test_a_yubihsm_key_from_memory_is_refused_or_audited(tmp_path):
+    scene = story.create_scene(tmp_path)
+    host = scene.machine("mail1")
+    archiving = {"key_owner": "owner", "recovery_groups": scene.groups()}
+    with devices.yubihsm(tmp_path) as device:
+        host.store = device.store
+        reference = {"key": device.store.uri("YubiHSM", object="mail"), "pin": device.store.pins["pin"]}
+        item = {**reference, "usage": "key_agreement"}
+        keys = [{**item, "through_memory": True}]
+        with pytest.raises(PolicyRefused, match=RULE):
+            host.run("provisioned_keys", keys=keys, policy=NO_MEMORY, **archiving)
+        assert not device.list_objects("key")
+
+        key_id = get_key_id(host.run("provisioned_keys", keys=keys, **archiving))
+        # The refusal's remedy, to remove the option, keeps the key.
+        assert get_key_id(host.run("provisioned_keys", keys=[item], policy=NO_MEMORY, **archiving)) == key_id
+        gathered = {"mail1": host.run("private_key_info", keys=[reference])}
+
+    audit = host.run("fleet_audit", gathered=gathered, policy=NO_MEMORY, fail_at="never")["audit"]
+    assert {"KL052", "KL023"} <= {row["id"] for row in audit["findings"]}
