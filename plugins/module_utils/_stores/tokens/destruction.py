@@ -74,7 +74,7 @@ def remove_leftovers(token: OpenToken) -> list[str]:
             if leftover.kind == "private_key" and not leftover.unfinished:
                 warnings += _remove_private_key(token, leftover, others)
             elif not _is_needed_public_key(token, leftover):
-                _remove_fragment(leftover, others)
+                _remove_fragment(token, leftover, others)
         except (TokenError, HalvesDiffer, KeyUnreadable) as error:
             labels_to_retry.append(leftover.label)
             warnings.append(
@@ -108,10 +108,12 @@ def _remove_private_key(token: OpenToken, key: TokenObject, others: list[TokenOb
     return []
 
 
-def _remove_fragment(item: TokenObject, others: list[TokenObject]) -> None:
+def _remove_fragment(token: OpenToken, item: TokenObject, others: list[TokenObject]) -> None:
     """Destroy a leftover that is not a complete private key."""
     key_pairs.mark_removed(item)  # A certificate that stays must free its ID.
-    token_key_match.require_safe_to_destroy(item, others)
+    is_note = item.kind == "data" and token.capabilities.can_copy  # Only a card's entry can refer to another object.
+    if not is_note:
+        token_key_match.require_safe_to_destroy(item, others)
     key_pairs.destroy_object(item)
 
 
