@@ -54,8 +54,9 @@ def test_forbidden_memory_stops_rotation_but_not_recovery(tmp_path):
     assert RULE in read_messages(request)
     for agent in site.scene.agents:
         agent.approve(site.vault_path, request["request_id"], "owner")
+    keys = [site.token.key("mail", key_id=key_id)]
     recovered = site.succeed("key_recovery", request_id=request["request_id"], keys=keys, policy=NO_MEMORY)
-    assert recovered["changed"] and RULE in read_messages(recovered)
+    assert recovered["changed"] and RULE not in read_messages(recovered)  # SoftHSM has unwrapped it
 
 
 @pytest.mark.full
@@ -76,6 +77,14 @@ def test_a_yubihsm_key_from_memory_is_refused_or_audited(tmp_path):
         # The refusal's remedy, to remove the option, keeps the key.
         assert get_key_id(host.run("provisioned_keys", keys=[item], policy=NO_MEMORY, **archiving)) == key_id
         gathered = {"mail1": host.run("private_key_info", keys=[reference])}
+
+        device.replace_device()
+        wanted = {**reference, "key_id": key_id}
+        request_id = scene.ask(host, [], "owner", keys=[{**wanted, "through_memory": True}], policy=NO_MEMORY)
+        for agent in scene.agents[:2]:
+            agent.approve(scene.vault_path, request_id, "owner")
+        assert RULE in read_messages(host.run("key_recovery", request_id=request_id, keys=[wanted], policy=NO_MEMORY))
+        assert [key.key_id for key in device.list_objects("key")] == [key_id]
 
     audit = host.run("fleet_audit", gathered=gathered, policy=NO_MEMORY, fail_at="never")["audit"]
     assert {"KL052", "KL023"} <= {row["id"] for row in audit["findings"]}
