@@ -336,6 +336,7 @@ def test_only_grant_creates_a_permit():
 def test_only_listed_code_obtains_a_permit_without_the_check_of_archives():
     assert _find_callers("grant") == {
         (KEY_REMOVAL, "authorize"),
+        ("module_utils/_rehearsal/workspace.py", "Workspace._destroy_objects"),
         ("module_utils/_stores/tokens/destruction.py", "_remove_private_key"),
         ("module_utils/_stores/tokens/destruction.py", "destroy_duplicate"),
         ("module_utils/_stores/tokens/generation.py", "TokenStorage._finish_replacement"),

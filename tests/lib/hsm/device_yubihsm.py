@@ -8,7 +8,7 @@ It has asymmetric keys and opaque objects, and cannot wrap. It shows what the li
 firmware enforces. Extend it only from these sources, never to suit the collection:
 
 - the YubiHSM 2 User Guide, "Command Reference";
-- python-yubihsm: ``defs.py`` (the numbers), ``objects.py`` (the layouts) and ``core.py`` (the SCP03 channel).
+- python-yubihsm: the modules ``defs`` (the numbers), ``objects`` (the layouts) and ``core`` (the SCP03 channel).
 
 Authentication key 1 may do everything, and 2 everything except with opaque objects. Their password is read from
 standard input.
