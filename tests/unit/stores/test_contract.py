@@ -45,16 +45,22 @@ STRIDES = [
 
 THROUGH_MEMORY = {"through_memory": True}
 ALSO_DECRYPTS = {"accept_findings": ["signing_key_does_not_decrypt"]}
-#: What each device can do, with the options that it needs.
+UNARCHIVED = {"archive": False, "require_receipt": False}
+ALSO_SIGNS = {**UNARCHIVED, "accept_findings": ["decryption_key_does_not_sign"]}
+#: What each device's rehearsal reports as possible (docs/reference/tokens.md), with the options that it needs.
 DEVICE_CASES = [
     pytest.param(devices.yubihsm, "authentication", "ec-p256", {}, id="yubihsm-ec-signing"),
     pytest.param(devices.yubihsm, "authentication", "rsa-2048", {}, id="yubihsm-rsa-signing"),
     pytest.param(devices.yubihsm, "key_agreement", "ec-p256", THROUGH_MEMORY, id="yubihsm-ec-decryption"),
     pytest.param(devices.yubihsm, "key_transport", "rsa-2048", THROUGH_MEMORY, id="yubihsm-rsa-decryption"),
+    pytest.param(devices.yubihsm, "key_agreement", "ec-p256", UNARCHIVED, id="yubihsm-ec-unarchived"),
+    pytest.param(devices.yubihsm, "key_transport", "rsa-2048", UNARCHIVED, id="yubihsm-rsa-unarchived"),
     pytest.param(devices.nethsm, "authentication", "ec-p256", {}, id="nethsm-ec-signing"),
     pytest.param(devices.nethsm, "authentication", "rsa-2048", ALSO_DECRYPTS, id="nethsm-rsa-signing"),
     pytest.param(devices.nethsm, "key_transport", "rsa-2048", THROUGH_MEMORY, id="nethsm-rsa-decryption"),
     pytest.param(devices.tpm, "authentication", "ec-p256", {}, id="tpm-ec-signing"),
+    pytest.param(devices.tpm, "authentication", "rsa-2048", {}, id="tpm-rsa-signing"),
+    pytest.param(devices.tpm, "key_transport", "rsa-2048", ALSO_SIGNS, id="tpm-rsa-unarchived"),
 ]
 
 
@@ -67,6 +73,7 @@ class Lifecycle:
         self.stride = stride
         self.decrypts = usage in ("key_agreement", "key_transport")
         self.may_decrypt = self.decrypts or "signing_key_does_not_decrypt" in store.item.get("accept_findings", [])
+        self.is_archived = self.decrypts and store.item.get("archive", True)
         self.item = {**store.item, "usage": usage, "algorithm": store.algorithm}
         if store.has_certificates:
             purpose = "emailProtection" if self.decrypts else "serverAuth"
@@ -99,7 +106,7 @@ class Lifecycle:
             in_use = self.store.list_in_use()
             assert in_use or self.store.is_between_names(old_id)
             assert old in self.store.list_all() or not self.may_decrypt
-            if self.decrypts:
+            if self.is_archived:
                 assert self._list_archived().issuperset(in_use)
 
         def check_done() -> None:
@@ -132,7 +139,7 @@ class Lifecycle:
             self.store.check_companions()
 
         item = {**self.item, "state": "absent"}
-        if self.may_decrypt and not self.decrypts:
+        if self.may_decrypt and not self.is_archived:
             item["destroy_unarchived"] = True
         options = {**self.options, "keys": [item]}
         self._run("provisioned_keys", options, check_killed, check_done)
@@ -188,8 +195,8 @@ class Lifecycle:
         shutil.rmtree(saved)
 
     def _check_usable(self, key_id: str) -> None:
-        """Check that the key has its certificate, and an archive exactly if it decrypts."""
-        assert (key_id in self._list_archived()) == self.decrypts
+        """Check that the key has its certificate, and an archive exactly if it should."""
+        assert (key_id in self._list_archived()) == self.is_archived
         if self.store.has_certificates:
             assert self._read_certified_id().startswith(key_id)
         self.store.check_companions()
@@ -235,7 +242,7 @@ def test_the_lifecycle(bench, kind, usage, stride):
         lifecycle = Lifecycle(kind(bench), usage, stride)
         key_id = lifecycle.rotate(lifecycle.generate())
         lifecycle.remove(key_id)
-        if lifecycle.decrypts:
+        if lifecycle.is_archived:
             lifecycle.recover(key_id)
 
 
@@ -250,8 +257,10 @@ def test_the_lifecycle_on_a_device(bench, tmp_path, start_device, usage, algorit
         key_id = lifecycle.rotate(lifecycle.generate())
         lifecycle.renew(key_id)
         certificate = bench.certificate.read_bytes()
-        lifecycle.remove(key_id)
         if lifecycle.decrypts:
+            store.check_decrypts(certificate)
+        lifecycle.remove(key_id)
+        if lifecycle.is_archived:
             lifecycle.recover(key_id)
             store.check_decrypts(certificate)
 
