@@ -50,19 +50,27 @@ def read(library: str, token: Any) -> Capabilities:
     mechanisms = list_mechanisms(token)
     can_copy = calls.can_copy_objects(library) and not known.refuses_copies
     can_create = calls.can_create_objects(library)
-    # Only a test key could show this, and it would stay on a card. Every tested token that copies has session keys.
-    has_session_keys = can_copy
+    has_wrapping = calls.can_wrap_keys(library) and "AES_KEY_GEN" in mechanisms
+    # Only a test key could show this, and it would stay on a card. No tested token without session keys copies
+    # objects, or lists all the mechanisms that archiving needs.
+    has_session_keys = can_copy or (has_wrapping and _has_archiving_mechanisms(mechanisms))
     return Capabilities(
         has_session_keys=has_session_keys,
         can_copy=can_copy,
         merges_copies=known.merges_copies,
         relabelling=known.relabelling if calls.can_set_attributes(library) else "none",
         has_data_objects=can_create and not known.refuses_private_data,
-        can_wrap=has_session_keys and calls.can_wrap_keys(library) and "AES_KEY_GEN" in mechanisms,
+        can_wrap=has_session_keys and has_wrapping,
         can_import=can_create and not known.refuses_import,
         mechanisms=mechanisms,
         backs_up_only_extractable_keys=known.backs_up_only_extractable_keys,
     )
+
+
+def _has_archiving_mechanisms(mechanisms: frozenset[str]) -> bool:
+    """Return whether these include the standard mechanisms of wrapping.py. A vendor's own are not used."""
+    has_format = any(name.startswith(("AES_KEY_WRAP", "AES_CBC_PAD")) for name in mechanisms)
+    return has_format and {"AES_CMAC", "RSA_PKCS_OAEP"} <= mechanisms
 
 
 def list_mechanisms(token: Any) -> frozenset[str]:

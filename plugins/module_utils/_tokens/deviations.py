@@ -42,6 +42,7 @@ class Deviations:
         generates_dual_use_rsa: A generated RSA key signs and decrypts, whatever its template says.
         adds_decrypt_to_signing_keys: An RSA signing key always reports CKA_DECRYPT.
         blocks_after_refused_decryption: The session stays busy, and the key cannot be destroyed by this process.
+        may_refuse_pss: RSA-PSS is listed, but whether a key that only signs can use it depends on the chip.
         repeats_handles: Once the object with the handle 1 is destroyed, new objects get the handles of existing ones,
             until the library is loaded again.
     """
@@ -61,6 +62,7 @@ class Deviations:
     generates_dual_use_rsa: bool = False
     adds_decrypt_to_signing_keys: bool = False
     blocks_after_refused_decryption: bool = False
+    may_refuse_pss: bool = False
     repeats_handles: bool = False
 
 
@@ -91,6 +93,7 @@ _KNOWN = {
         omitted_attributes=("VERIFY", "ENCRYPT"),  # tpm.c ties the first to decrypting, and the second to signing
         assigns_no_id=True,  # observed on swtpm
         blocks_after_refused_decryption=True,  # observed on swtpm
+        may_refuse_pss=True,  # observed on swtpm
         repeats_handles=True,  # token.c, token_add_tobject
     ),
     # NSS softokn 3.87

@@ -39,7 +39,7 @@ except ImportError as error:
 
 with suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyHandleInvalid, KeyType, MechanismFlag, PKCS11Error
-    from pkcs11.mechanisms import KDF, Mechanism
+    from pkcs11.mechanisms import KDF, MGF, Mechanism
     from pkcs11.util.ec import encode_named_curve_parameters
 
 HOLDS = "holds"
@@ -113,6 +113,15 @@ def check_usage_enforcement(key: Any, usage: str, is_rsa: bool) -> Finding | Non
         name = "signing_key_does_not_decrypt" if is_rsa else "signing_key_does_not_agree"
     finding = _run_test(name, _TESTS[name], _ExistingKey(key))
     return finding if finding.outcome == FAILS else None
+
+
+def can_sign_with_pss(key: Any) -> bool:
+    """Return whether an RSA signing key makes the signatures of TLS 1.3."""
+    try:
+        key.sign(_DIGEST, mechanism=Mechanism.RSA_PKCS_PSS, mechanism_param=(Mechanism.SHA256, MGF.SHA256, 32))
+    except PKCS11Error:
+        return False
+    return True
 
 
 def _run_test(name: str, test: Callable[[_TestKeys], str], keys: _TestKeys) -> Finding:

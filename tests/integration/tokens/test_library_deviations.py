@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import rsa
+from cryptography.hazmat.primitives.asymmetric import padding, rsa
 from hsm import devices, in_process, tokens
 from hsm.token_host import TokenHost
 from pkcs11 import Attribute, KeyType, Mechanism
@@ -182,3 +182,16 @@ def test_only_the_signing_proof_is_valid_with_pkcs1_padding(tmp_path: Path) -> N
     signing_proof.verify(proof, facts.public_key, facts.key_id)
     with pytest.raises(SignatureInvalid):
         dsse.verify_with_key(proof, signing_proof.SigningProof.PAYLOAD_TYPE, private_key.public_key())
+
+
+@pytest.mark.parametrize("host", ["tpm"], indirect=True)
+def test_finding_is_a_valid_signature_and_does_not_refuse_an_existing_key(host: TokenHost) -> None:
+    key = host.key("web", algorithm="rsa-2048", usage="key_transport", archive="never")
+    assert run(host, {**key, "accept_findings": ["decryption_key_does_not_sign"]})
+    assert not run(host, key)
+    with logged_in(host) as token:
+        (private,) = token.list_private_keys("web")
+        assert probe.check_usage_enforcement(private.handle, "key_transport", is_rsa=True)
+        signature = probe._prepare_signing(private.handle, Mechanism.RSA_PKCS)()
+    public_key = serialization.load_der_public_key(private.public_key)
+    assert public_key.recover_data_from_signature(signature, padding.PKCS1v15(), None) == probe._DIGEST_INFO

@@ -12,6 +12,7 @@ import os
 import re
 import shutil
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from unittest import mock
 
@@ -230,6 +231,31 @@ def test_next_run_finishes_after_a_kill_at_every_step(fleet, tmp_path):
         shutil.rmtree(fleet.world.directory)
         shutil.copytree(saved, fleet.world.directory, symlinks=True)
     assert number > 10
+
+
+def test_killed_recovery_leaves_no_key_or_the_whole_key(fleet, tmp_path):
+    fleet.add_host(usage="key_agreement", algorithm="ec-p256")
+    fleet.succeed("provision")
+    keys = fleet.read_keys()
+    fleet.device.replace_device()
+    fleet.succeed("request", keyops_host="host1", keyops_reason="a test")
+    fleet.answer_letters()
+    saved = shutil.copytree(fleet.world.directory, tmp_path / "saved", symlinks=True)
+    recover = partial(fleet.succeed, "recover", keyops_host="host1")
+    states = []
+    for number in itertools.count(1):
+        if not run_until_step(recover, number, libraries=[fleet.device.store.library]).was_killed:
+            break
+        states.append(fleet.read_keys())
+        assert states[-1] in ({}, keys)
+        recover()
+        assert fleet.read_keys() == keys
+
+        fleet.device.replace_device()
+        shutil.rmtree(fleet.world.directory)
+        shutil.copytree(saved, fleet.world.directory, symlinks=True)
+    assert {} in states and keys in states
+    fleet.assert_settled()
 
 
 def test_key_from_a_token_that_wraps_needs_every_agents_consent(tmp_path):

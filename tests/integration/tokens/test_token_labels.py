@@ -18,7 +18,7 @@ import pytest
 from faults.durable_steps import run_until_step
 from guarded.bench import Bench, read_messages
 from harness import prerequisites
-from hsm import devices, token_host
+from hsm import devices, token_host, token_scene
 from pkcs11 import _pkcs11
 from plays import story
 
@@ -187,3 +187,36 @@ def test_names_that_the_token_would_refuse_start_nothing(site: DeviceSite) -> No
     assert "too long for this token" in read_messages(site.run("rotated_keys", {"key_ids": [key_id]}))
     assert site.hsm.run(site.hsm.key(label, usage="signature", regenerate="always"))["error_class"] == "KeyExists"
     assert [item.key_id for item in site.hsm.list_objects("key")] == [key_id]
+
+
+@on(devices.tpm)
+def test_rsa_key_without_pss_gets_a_warning_whose_remedy_works(site: DeviceSite) -> None:
+    site.item.update(usage="authentication", algorithm="rsa-2048")
+    assert "TLS 1.3" in read_messages(site.succeed("provisioned_keys"))
+    assert "TLS 1.3" not in read_messages(site.succeed("provisioned_keys"))
+    key_id = site.read_certified_id()
+    site.item["algorithm"] = "ec-p256"
+    assert "TLS 1.3" not in read_messages(site.succeed("rotated_keys"))
+    assert site.provision() != key_id
+    site.succeed("provisioned_keys", keys=[{**site.item, "state": "absent"}])
+    assert not site.hsm.seen()
+
+
+def test_token_that_wraps_without_copying_archives_and_recovers(tmp_path: Path) -> None:
+    scene = story.Scene(tmp_path, token_scene.create_wrapping_agents(tmp_path / "agents"))
+    host = scene.machine("mail1")
+    with fixed(tmp_path / "old") as old, fixed(tmp_path / "new") as new:
+        host.store = old.store
+        (row,) = host.run("private_key", keys=[old.key("mail", archive="required")])["results"]
+        keys = [old.key("mail", algorithm=None)]
+        host.run("key_archive", keys=keys, key_owner=host.name, recovery_groups=scene.groups())
+
+        host.store = new.store
+        item = {"key_id": row["key_id"], "key": new.uri("mail"), "pin": new.pin}
+        request_id = scene.ask(host, [], keys=[item])
+        for agent in scene.agents[:2]:
+            agent.approve(scene.vault_path, request_id, host.name)
+        host.run("key_recovery", request_id=request_id, keys=[item])
+        assert set(new.seen()) == {"mail"}
+        (kept,) = host.run("private_key", keys=[new.key("mail")])["results"]
+        assert kept["key_id"] == row["key_id"]

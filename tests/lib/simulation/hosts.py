@@ -220,6 +220,8 @@ class Host:
         if name == TOKEN_CA_KEY:
             item["usage"] = "certificate_signing"
             del item["certificate"], item["request"]
+        elif name == TOKEN_DECRYPTION_KEY and not self.token.can_wrap:
+            item.update(archive=True, through_memory=True)
         elif name == TOKEN_DECRYPTION_KEY:
             item.update(archive=True, extractable=True)
             if self.token.unwraps:

@@ -105,6 +105,15 @@ TOKENS = Start(
     needs_tokens=True,
 )
 
+#: A host's token cannot wrap, so its decryption key was sealed in memory and imported.
+THROUGH_MEMORY = Start(
+    "through memory",
+    commands=("add_importing_token host=host1",),
+    favoured_steps=("lose_token", "replace_token", "rotate_token_key", "scheduled_rotate", "replace_agent"),
+    omitted_fleet_choices=("post_quantum",),
+    needs_tokens=True,
+)
+
 #: Both hosts use the same TLS key and the same decryption key on one HSM.
 SHARED_HSM = Start(
     "shared HSM",
@@ -174,6 +183,7 @@ CYCLE = (
     FILE_CAS,
     TOKEN_CAS,
     OLD_BACKUP,
+    THROUGH_MEMORY,
 )
 
 

@@ -25,6 +25,10 @@ from simulation.token_reader import PIN, TokenObject
 
 SO_PIN = "officer-pin-of-the-token"
 _P256 = bytes.fromhex("06082a8648ce3d030107")
+#: The mechanisms of a token that cannot wrap keys, since it has no AES.
+_ASYMMETRIC_MECHANISMS = (
+    "CKM_EC_KEY_PAIR_GEN,CKM_ECDSA,CKM_ECDH1_DERIVE,CKM_RSA_PKCS_KEY_PAIR_GEN,CKM_RSA_PKCS,CKM_RSA_PKCS_OAEP"
+)
 
 
 def explain_missing_library() -> str | None:
@@ -40,6 +44,7 @@ class Token:
         environment: The variables with which the library finds the token.
         is_shared: Whether it is a network HSM, whose label is also its name in ``shared_hsm``.
         unwraps: Whether its decryption key is an RSA key with which the service unwraps session keys.
+        can_wrap: If not, its decryption key needs ``through_memory``.
         pin_file: A file with the user PIN.
     """
 
@@ -48,6 +53,7 @@ class Token:
         self.label = label
         self.is_shared = is_shared
         self.unwraps = False
+        self.can_wrap = True
         self.pin_file = directory / "pin"
         self.store = directory / "tokens"
         self._configuration = directory / "softhsm2.conf"
@@ -85,13 +91,20 @@ class Token:
         """Let the library see the token."""
         self._configure(self.store)
 
+    def disable_wrapping(self) -> None:
+        """Let the token offer no mechanism that wraps private keys. It still imports them."""
+        self.can_wrap = False
+        self.attach()
+
     def detach(self) -> None:
         """Hide the token from the library."""
         self._configure(self.store.with_name("empty"))
 
     def _configure(self, store: Path) -> None:
+        mechanisms = "ALL" if self.can_wrap else _ASYMMETRIC_MECHANISMS
         self._configuration.write_text(
             f"directories.tokendir = {store}\nobjectstore.backend = file\nlog.level = ERROR\n"
+            f"slots.mechanisms = {mechanisms}\n"
         )
 
     def locate(self, label: str = "") -> str:

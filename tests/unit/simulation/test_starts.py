@@ -127,6 +127,17 @@ def test_each_host_has_a_ca_of_its_own(simulation, start, name):
     assert first.is_ca and second.is_ca
 
 
+@pytest.mark.full
+@pytest.mark.needs("softhsm2")
+def test_an_unextractable_key_is_archived_through_memory(simulation):
+    _prepare(simulation, starts.THROUGH_MEMORY)
+
+    key = _find_key(simulation, "host1", "hsm-mail")
+    assert key.certificates
+    assert not any("extractable" in found.flags for found in simulation.world.find_host("host1").token.read_objects())
+    assert simulation.state.vault.can_open(key.key_id, simulation.world.office.list_current())
+
+
 def test_a_state_that_cannot_be_prepared_is_an_error(simulation):
     with pytest.raises(ValueError, match="end_outages"):
         _prepare(simulation, starts.Start("impossible", commands=("end_outages",)))
@@ -145,8 +156,8 @@ def test_all_favoured_steps_exist():
 
 
 @pytest.mark.parametrize("first", ["4711", "4711.5", "any.text"])
-def test_twelve_histories_have_every_start(first):
-    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, 12)}
+def test_thirteen_histories_have_every_start(first):
+    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, 13)}
 
     assert taken == set(starts.CYCLE)
 

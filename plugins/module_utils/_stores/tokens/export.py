@@ -97,7 +97,7 @@ class DestinationTokens:
             post_quantum.refuse_on_token(source.facts.algorithm, "keys")
             importing.check_algorithm(source.facts.algorithm)
             self._require_unused_label_and_id(spec, source, token)
-            if token.capabilities.has_session_keys and source.usage in usages.SIGNING:  # the probe needs them
+            if token.capabilities.can_copy and source.usage in usages.SIGNING:  # as for a generated key
                 self._require_safe_token(spec, token)
             return {"action": "created"}
 

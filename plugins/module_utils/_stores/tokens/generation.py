@@ -319,7 +319,7 @@ class TokenStorage(GeneratingStore):
             generation_checks.check_label_and_id(token, get_options(spec).uri)
             generation_checks.check_can_archive(token, spec)
             key_pairs.check_single_usage(token.token, spec.new_algorithm, spec.usage, get_options(spec).accept_findings)
-            if token.capabilities.has_session_keys and spec.usage not in NONSIGNING:
+            if token.capabilities.can_copy and spec.usage not in NONSIGNING:  # elsewhere, the draft itself is tested
                 self._check_probe_findings(token, spec)
 
     def _has_shared_csr(self, decision: PlannedAction) -> bool:
@@ -414,6 +414,8 @@ class TokenStorage(GeneratingStore):
             return None if decision.action == "remove" else decision.existing
         if decision.spec.usage in NONSIGNING:
             return generated
+        token = self._get_open_token(decision.spec)
+        self.warnings += generation_checks.warn_without_pss(token, decision.spec, generated)
         return replace(generated, signing_proof=self.build_signing_proof(decision.spec, generated))
 
     def _get_open_token(self, spec: KeySpec) -> OpenToken:

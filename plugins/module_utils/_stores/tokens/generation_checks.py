@@ -116,9 +116,22 @@ def check_can_archive(token: OpenToken, spec: KeySpec) -> None:
                 "card, generate the key in a file, archive it, and import it into the card with key_export"
             )
         raise NotWrappable(
-            f"archive: the token or card {token.facts.label!r} cannot export keys, so a key generated on it can never "
-            f"be archived. {remedy}; or give archive: never"
+            f"archive: the token or card {token.facts.label!r} cannot export keys in a supported format, so a key "
+            f"generated on it can never be archived. {remedy}; or give archive: never"
         )
+
+
+def warn_without_pss(token: OpenToken, spec: KeySpec, key: ExistingKey) -> list[str]:
+    """Return a warning if a new RSA key may be meant for TLS, and its token refuses RSA-PSS."""
+    private = get_pair(key).private
+    if private.key_type != "RSA" or spec.usage not in ("authentication", "signature"):
+        return []
+    if not deviations.find(token.token).may_refuse_pss or probe.can_sign_with_pss(private.handle):
+        return []
+    return [
+        f"{spec.key}: the token cannot make RSA-PSS signatures with this new key, so TLS 1.3 will fail with it. For "
+        "TLS, set algorithm: ec-p256 and run the playbook rotate"
+    ]
 
 
 def check_label_and_id(token: OpenToken, uri: TokenUri) -> None:

@@ -245,7 +245,7 @@ class TokenKeys(ProvingStore):
         if facts.bound_usage in usages.SIGNING:
             return key
         stored = self._stored_csrs.read(facts.key_id)
-        if stored is None and not token.capabilities.has_session_keys:  # It has signed neither there nor in memory.
+        if stored is None and not token.capabilities.can_copy:  # It has signed neither there nor in memory.
             return replace(key, on_card=True)
 
         if stored is None:

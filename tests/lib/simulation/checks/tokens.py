@@ -63,7 +63,7 @@ def check_attributes(step: Transition) -> Iterator[str]:
                     "restore_host",
                 )
                 if key not in list_objects(step.before, host, name):
-                    should_be_extractable = item.get("extractable", False) or not is_recovered
+                    should_be_extractable = host.token.can_wrap and (item.get("extractable", False) or not is_recovered)
                     require(("extractable" in key.flags) == should_be_extractable, "token: attributes", detail)
             else:
                 require(
@@ -243,7 +243,7 @@ def check_request_warns_of_unextractable_keys(step: Transition) -> Iterator[str]
         return
     host = step.world.find_host(step.run.variables["keyops_host"])
     item = host.items.get(TOKEN_DECRYPTION_KEY)
-    if item is None or item.get("extractable"):
+    if item is None or item.get("extractable") or not host.token.can_wrap:
         return
     new_names = step.after.vault.objects.keys() - step.before.vault.objects.keys()
     for name in new_names:

@@ -67,6 +67,20 @@ def add_token_keys(simulation: Simulation, choices: Choices) -> None:
     simulation.run(Run("provision", limit=host.name), manner)
 
 
+@step("tokens", weight=0.5)
+def add_importing_token(simulation: Simulation, choices: Choices) -> None:
+    """Give a host a token that cannot wrap, with a TLS key and a decryption key that passes through memory."""
+    require_library()
+    host = choices.one("host", [host for host in simulation.world.hosts if not (host.token or host.is_out_of_service)])
+    manner = choose_manner(choices, last_step=4)
+
+    host.add_token()
+    host.token.disable_wrapping()
+    for name in SERVED_TOKEN_KEYS:
+        host.add_item(name)
+    simulation.run(Run("provision", limit=host.name), manner)
+
+
 @step("tokens", weight=1)
 def add_ca_key(simulation: Simulation, choices: Choices) -> None:
     """Declare the key of another CA on a token."""
