@@ -258,6 +258,28 @@ def test_killed_recovery_leaves_no_key_or_the_whole_key(fleet, tmp_path):
     fleet.assert_settled()
 
 
+@pytest.mark.needs("softhsm2")
+def test_token_that_only_copies_renews_the_certificate_and_asks_for_a_new_label():
+    with (
+        history.create_directory() as directory,
+        runner.start(directory, Clock(), playbooks.play, print) as simulation,
+    ):
+        host = simulation.world.add_host()
+        host.add_token()
+        host.token.disable_wrapping()
+        item = host.add_item("hsm-mail")
+        assert simulation.run(Run("provision")).succeeded
+        key_id = read_certified_key(item)
+        refused = simulation.run(Run("rotate", {"keyops_rotate_key_ids": [key_id]}))
+        assert "add an item with a new label" in refused.message
+
+        certificate = Path(item["certificate"]).read_bytes()
+        simulation.world.clock.advance(days=65)
+        assert simulation.run(Run("rotate")).succeeded
+        assert Path(item["certificate"]).read_bytes() != certificate
+        assert read_certified_key(item) == key_id
+
+
 def test_key_from_a_token_that_wraps_needs_every_agents_consent(tmp_path):
     scene = story.Scene(tmp_path, token_scene.create_wrapping_agents(tmp_path / "agents"))
     old = token_host.softhsm(tmp_path / "old")

@@ -63,6 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens im
     certificates,
     destruction,
     label_checks,
+    memory_keys,
     switch_notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
@@ -149,8 +150,13 @@ class TokenRotation(RotatingStore):
         token_key_match.prove_match(self._get_pair(rotation, key.location, key.facts.key_id).private)
 
     def has_fixed_name(self, rotation: Rotation) -> bool:
-        """Return whether the token can neither copy nor relabel keys."""
-        return not renaming.can_relabel(self._get_token(rotation).capabilities)
+        """Return whether the token can neither copy nor relabel keys, or lacks the wrapping that relabels this one."""
+        token = self._get_token(rotation)
+        if not renaming.can_relabel(token.capabilities):
+            return True
+        if not TOKEN.can_rename(rotation.location):
+            return False
+        return any(_is_bound_to_label(token, key) for key in token.list_private_keys(TOKEN.get_name(rotation.location)))
 
     def can_keep(self, rotation: Rotation, current: StoredKey) -> bool:
         """Return false for a signing key that cannot be relabelled. ``check_replaceable`` refuses other such keys."""
@@ -257,6 +263,8 @@ class TokenRotation(RotatingStore):
             return None
         if not renaming.can_relabel(capabilities):
             return f"{obstacle}, so no successor can take this key's label. {_offer_new_label()}"
+        if _is_bound_to_label(self._get_token(rotation), private):
+            return f"{obstacle}, and the token cannot wrap keys. {_offer_new_label()}"
         if not _only_signs(private):
             return f"{obstacle}. {_offer_recovery(current)}"
 
@@ -340,6 +348,13 @@ class TokenRotation(RotatingStore):
             permit = self._require_permit(rotation, pair.private)
             destruction.destroy_key(token, permit, pair)
         token.read_objects(in_full=True)
+
+
+def _is_bound_to_label(token: OpenToken, private: TokenObject) -> bool:
+    """Return whether a decryption key cannot be relabelled, not even after a recovery with ``extractable``."""
+    if _only_signs(private) or renaming.find_obstacle(private, token.capabilities) is None:
+        return False
+    return not memory_keys.can_wrap(token)
 
 
 def _offer_new_label() -> str:
