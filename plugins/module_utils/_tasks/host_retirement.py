@@ -33,6 +33,8 @@ _DIRECTORIES = (
     "served",
     "uninstalled",
 )
+#: Removed only if empty: an entry is a key's only sealed form, or marks a key that may still be on its token.
+_UNFINISHED_WORK_DIRECTORIES = ("presealed", "rehearsals", "untested")
 _STATE_FILE_NAME = re.compile(r"[0-9a-f]{16,64}(\.[a-z]+)?|[0-9a-f]+-[0-9a-f]{8}\.pem")
 _REQUESTER_FILES = ("requester.key", "requester.pem")
 
@@ -51,6 +53,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
 
     for path in files:
         safe_files.remove(path)
+    directories += [os.path.join(state_dir, name) for name in _UNFINISHED_WORK_DIRECTORIES]
     for path in (*directories, state_dir):
         with contextlib.suppress(OSError):  # the warning below lists what remains
             os.rmdir(path)
