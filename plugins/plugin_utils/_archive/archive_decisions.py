@@ -509,7 +509,8 @@ def _explain_sealing_again(decision: ArchiveDecision, latest: Record, spec: Arch
     }
     return (
         "recover it in place: with through_memory: true in its item, run the playbook request with "
-        f"-e {shlex.quote(json.dumps(selection))}, and after the approvals recover and archive."
+        f"keyops_host, keyops_reason and -e {shlex.quote(json.dumps(selection))}, and after the approvals recover and "
+        "archive"
     )
 
 

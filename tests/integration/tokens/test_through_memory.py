@@ -169,6 +169,7 @@ def test_new_group_gets_the_key_by_the_printed_remedy(fleet):
     fleet.variables["keyops_recovery_groups"] = [group, {**group, "name": "second"}]
     refused = fleet.play("archive")
     assert not refused.succeeded
+    assert "keyops_host, keyops_reason" in refused.message
     fleet.recover(**json.loads(re.search("-e '(.*?)'", refused.message)[1]))
     assert fleet.succeed("archive").changed
     fleet.assert_settled()
@@ -330,3 +331,11 @@ def test_agents_are_not_asked_for_a_key_that_the_token_cannot_use(tmp_path):
             scene.ask(host, [], keys=[item])
         with pytest.raises(AlgorithmError, match="no ECDH"):
             scene.ask(host, [], keys=[{**item, "through_memory": True}])
+
+
+def test_extractable_is_ignored_with_one_warning(fleet):
+    fleet.add_host(extractable=True)
+
+    assert "extractable has no effect" in fleet.succeed("provision").screen
+    assert "extractable has no effect" not in fleet.succeed("provision").screen
+    assert list(fleet.read_keys()) == ["mail"]

@@ -314,6 +314,7 @@ class TokenStorage(GeneratingStore):
             if memory_draft.is_needed(token, spec):
                 generation_checks.check_label_and_id(token, get_options(spec).uri)
                 memory_draft.check(token, spec)
+                self.warnings += memory_draft.warn_of_ignored_option(spec)
                 return
             key_pairs.check_token_can_generate(token.token, spec.new_algorithm)
             generation_checks.check_label_and_id(token, get_options(spec).uri)

@@ -36,6 +36,16 @@ def check(token: OpenToken, spec: KeySpec) -> None:
     _get_presealing(spec)
 
 
+def warn_of_ignored_option(spec: KeySpec) -> list[str]:
+    """Return a warning if the item of a key that is about to be imported has ``extractable``."""
+    if not get_options(spec).asks_extractable:
+        return []
+    return [
+        f"{spec.key}: extractable has no effect, because through_memory imports the key as unextractable. The vendor's "
+        "backup may omit it, but the agents can recover it from its archive; remove extractable"
+    ]
+
+
 def _get_presealing(spec: KeySpec) -> Presealing:
     if spec.presealing is None or spec.key not in spec.presealing["owners"]:
         raise OptionError(
