@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, objects
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, deviations, objects
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
 #: The number of hex digits in the default object ID of a key generated here.
@@ -44,21 +44,30 @@ def prove_match(private: TokenObject) -> None:
         TokenError: The token cannot use the key, so nothing is proven.
     """
     objects.require_consistent_key(private)
-    key = card.as_private_key(private)
     key_id = str(private.key_id)
     public_key = private.public_key or b""
     try:
         if any(private.attributes.get(name) for name in _SIGNING_ATTRIBUTES):
-            proof = signing_proof.prove(key, key_id)
+            proof = _sign_proof(private)
             if proof is None:
                 raise TokenError(f"the key {private.label!r} is of a type that cannot sign statements")
             signing_proof.verify(proof, public_key, key_id)
         else:
             challenge, expected = possession.generate_challenge(public_key, key_id)
-            answer = possession.answer_challenge(key, key_id, challenge)
+            answer = possession.answer_challenge(card.as_private_key(private), key_id, challenge)
             possession.check_answer(expected, answer)
     except (PossessionNotProven, FormatError):
         objects.require_consistent_key(replace(private, problem="the private key does not match its public key"))
+
+
+def _sign_proof(private: TokenObject) -> bytes | None:
+    """Return the key's proof of possession, or None if its type cannot sign statements."""
+    key = card.as_private_key(private)
+    key_id = str(private.key_id)
+    if private.key_type == "RSA" and deviations.find(private.handle.session.token).may_refuse_pss:
+        # After a refused signature, this process could no longer destroy the key.
+        return signing_proof.SigningProof(key_id).sign(key, pkcs1=True)
+    return signing_proof.prove(key, key_id)
 
 
 def require_match(private: TokenObject) -> None:

@@ -68,9 +68,7 @@ _CAUSES = {
 }
 #: A full token may return one of many values.
 PERHAPS_FULL = "; perhaps it is full: free some space on it, and run again"
-_PERHAPS_NO_IMPORT = (
-    "; perhaps it cannot import such a key, or is full. See its documentation; the key stays in its file"
-)
+_PERHAPS_NO_IMPORT = "; perhaps it cannot import such a key, or is full. See its documentation"
 #: The message of python-pkcs11 for a file that does not load as a library.
 _LOAD_FAILURE = "OS exception while loading"
 #: The message of the system for a library that depends on a missing one.

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
     describe_error,
     expose_all_operations,
@@ -23,7 +24,7 @@ except ImportError as error:
     record_missing_library(error)
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
-    from pkcs11 import PKCS11Error
+    from pkcs11 import Attribute, PKCS11Error
     from pkcs11.mechanisms import Mechanism
 
 #: The part of DigestInfo that precedes the digest (RFC 8017 section 9.2, note 1).
@@ -60,19 +61,25 @@ def sign(
     try:
         if hash_name is None:
             return bytes(key.sign(message, mechanism=Mechanism.EDDSA, **login))
-        digest = hashlib.new(hash_name, message).digest()
         if algorithm.startswith("rsa-"):
-            # Most tokens sign a complete DigestInfo. A TPM's key that cannot decrypt needs the message itself.
-            try:
-                digest_info = bytes.fromhex(_DIGEST_INFO[hash_name]) + digest
-                return bytes(key.sign(digest_info, mechanism=Mechanism.RSA_PKCS, **login))
-            except PKCS11Error as error:
-                if get_error_name(error).startswith("Pin"):  # A rejected PIN is never tried twice.
-                    raise
-            return bytes(key.sign(message, mechanism=Mechanism[f"{hash_name.upper()}_RSA_PKCS"], **login))
+            return _sign_with_rsa(key, hash_name, message, login)
+        digest = hashlib.new(hash_name, message).digest()
         raw = bytes(key.sign(digest, mechanism=Mechanism.ECDSA, **login))
     except PKCS11Error as error:
         raise TokenError(f"signing a CSR: the token returned {describe_error(error)}") from error
 
     size = len(raw) // 2
     return encode_dss_signature(int.from_bytes(raw[:size], "big"), int.from_bytes(raw[size:], "big"))
+
+
+def _sign_with_rsa(key: Any, hash_name: str, message: bytes, login: Mapping[str, str]) -> bytes:
+    """Return a PKCS#1 v1.5 signature. Most tokens sign a complete DigestInfo; the others need the message itself."""
+    # A TPM signs a DigestInfo by decrypting it, which its signing keys refuse.
+    if not deviations.find(key.session.token).blocks_after_refused_decryption or key[Attribute.DECRYPT]:
+        digest_info = bytes.fromhex(_DIGEST_INFO[hash_name]) + hashlib.new(hash_name, message).digest()
+        try:
+            return bytes(key.sign(digest_info, mechanism=Mechanism.RSA_PKCS, **login))
+        except PKCS11Error as error:
+            if get_error_name(error).startswith("Pin"):  # A rejected PIN is never tried twice.
+                raise
+    return bytes(key.sign(message, mechanism=Mechanism[f"{hash_name.upper()}_RSA_PKCS"], **login))

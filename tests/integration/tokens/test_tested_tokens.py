@@ -86,5 +86,9 @@ def test_the_table_shows_the_report_and_the_token_is_unchanged(tmp_path: Path, n
 
         assert list_contents(host) == before
 
+    if name == "openCryptoki":  # It would need wrapping to relabel this key, so no rotation may start.
+        (rotation,) = [row for row in rows if (row["usage"], row["operation"]) == ("key_transport", "rotation")]
+        assert "the token cannot wrap keys" in rotation["detail"]
+
     lines = read_sections("docs/reference/tokens.md")["Kinds of tokens"].splitlines()
     assert [line for line in lines if line.startswith(f"| {name} | `")] == table_rows

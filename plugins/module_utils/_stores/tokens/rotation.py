@@ -258,13 +258,14 @@ class TokenRotation(RotatingStore):
         predecessor_label = build_predecessor_name(private.label, current.facts.key_id)
         if capabilities.relabelling == "by_id" and len(predecessor_label) > key_pairs.MAX_NAME_LENGTH:
             return f"the old key's label would be too long for this token. {_offer_new_label()}"
+        if _is_bound_to_label(self._get_token(rotation), private):
+            problem = f"the key {private.label!r} is sealed, so it cannot be relabelled, and the token cannot wrap keys"
+            return f"{problem}. {_offer_new_label()}"
         obstacle = renaming.find_obstacle(private, capabilities)
         if obstacle is None:
             return None
         if not renaming.can_relabel(capabilities):
             return f"{obstacle}, so no successor can take this key's label. {_offer_new_label()}"
-        if _is_bound_to_label(self._get_token(rotation), private):
-            return f"{obstacle}, and the token cannot wrap keys. {_offer_new_label()}"
         if not _only_signs(private):
             return f"{obstacle}. {_offer_recovery(current)}"
 
@@ -352,9 +353,8 @@ class TokenRotation(RotatingStore):
 
 def _is_bound_to_label(token: OpenToken, private: TokenObject) -> bool:
     """Return whether a decryption key cannot be relabelled, not even after a recovery with ``extractable``."""
-    if _only_signs(private) or renaming.find_obstacle(private, token.capabilities) is None:
-        return False
-    return not memory_keys.can_wrap(token)
+    needs_wrapping = token.capabilities.can_copy and not private.attributes.get("modifiable")
+    return needs_wrapping and not _only_signs(private) and not memory_keys.can_wrap(token)
 
 
 def _offer_new_label() -> str:

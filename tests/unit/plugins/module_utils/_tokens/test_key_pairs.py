@@ -85,10 +85,11 @@ def test_what_the_token_does_not_tell_is_a_fault(name):
         templates.check(half(**describe("key_transport", **{name: None})), "key_transport")
 
 
-def test_signing_keys_never_leave_and_others_as_asked():
+def test_only_ca_keys_and_decryption_keys_are_extractable_when_asked():
     for usage in ("signature", "certificate_signing", "authentication"):
         assert templates.find_faults(describe(usage, extractable=True), usage)
-        assert templates.find_faults(describe(usage, extractable=True), usage, extractable=True)
+        faults_if_asked = templates.find_faults(describe(usage, extractable=True), usage, extractable=True)
+        assert bool(faults_if_asked) == (usage != "certificate_signing")
     assert not templates.find_faults(describe("key_agreement", extractable=True), "key_agreement")
     assert templates.find_faults(describe("key_agreement", extractable=True), "key_agreement", extractable=False)
     assert templates.find_faults(describe("key_agreement"), "key_agreement", extractable=True)
