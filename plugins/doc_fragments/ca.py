@@ -36,4 +36,12 @@ options:
     description: Days from the signing of a CRL to its C(nextUpdate). A new CRL is due after a third of this period.
     type: int
     default: 30
+  offline:
+    description:
+      - Whether the CA's host or key is usually absent.
+      - If so, O(crl_days) is V(365) unless you set it, and a new CRL is due at most 60 days before the current one
+        expires. The vault keeps a copy of the CA's certificate and CRL.
+    type: bool
+    default: false
+    version_added: 1.3.0
 """

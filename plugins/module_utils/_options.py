@@ -194,6 +194,7 @@ CA = {
     "certificate": {"type": "path", "required": True},
     "records": {"type": "path"},
     "crl_days": {"type": "int", "default": 30},
+    "offline": {"type": "bool", "default": False},
 }
 
 #: The options of signed_certificates.

@@ -35,6 +35,7 @@ class CaOptions(TypedDict):
     certificate: str
     records: str | None
     crl_days: int
+    offline: bool
 
 
 class _OptionalIssued(TypedDict, total=False):

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declaratio
 #: The fact in which the role certify keeps each host's renewals.
 _FACT = "__keyops_crl_renewals"
 #: The settings that select a CRL. Issuers that differ only in others share one.
-_CRL_SETTINGS = ("host", "key", "certificate", "records", "crl_days")
+_CRL_SETTINGS = ("host", "key", "certificate", "records", "crl_days", "offline")
 
 
 class Renewal(TypedDict):

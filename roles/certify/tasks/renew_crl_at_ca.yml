@@ -10,6 +10,7 @@
     certificate: "{{ __keyops_ca.certificate }}"
     records: "{{ __keyops_ca.records | default(omit) }}"
     crl_days: "{{ __keyops_ca.crl_days | default(omit) }}"
+    offline: "{{ __keyops_ca.offline | default(omit) }}"
     days: "{{ __keyops_crl_renewal.days }}"
     create_crl: false
     vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"

@@ -10,6 +10,7 @@
     certificate: "{{ __keyops_ca.certificate }}"
     records: "{{ __keyops_ca.records | default(omit) }}"
     crl_days: "{{ __keyops_ca.crl_days | default(omit) }}"
+    offline: "{{ __keyops_ca.offline | default(omit) }}"
     certificates: "{{ __keyops_revocation.certificates }}"
     reason: "{{ __keyops_revocation.reason | default(omit) }}"
     vault: "{{ __keyops_revocation_vault if __keyops_revocation_vault is defined else lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"

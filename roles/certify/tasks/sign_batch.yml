@@ -12,6 +12,7 @@
     extensions: "{{ __keyops_ca.extensions | default(omit) }}"
     records: "{{ __keyops_ca.records | default(omit) }}"
     crl_days: "{{ __keyops_ca.crl_days | default(omit) }}"
+    offline: "{{ __keyops_ca.offline | default(omit) }}"
     crl_url: "{{ __keyops_ca.crl_url | default(omit) }}"
     ca_issuers_url: "{{ __keyops_ca.ca_issuers_url | default(omit) }}"
     ocsp_url: "{{ __keyops_ca.ocsp_url | default(omit) }}"

@@ -127,6 +127,7 @@ def _run_revocation(
         certificate=params["certificate"],
         records=params["records"],
         crl_days=params["crl_days"],
+        offline=params["offline"],
         certificates=list(certificates),
         reason=reason,
         create_crl=create_crl,

@@ -1,0 +1,111 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep in the vault what runs need while a CA is absent: its dates and, if it is offline, its certificates and CRLs.
+
+Any archiver can write a copy. So it makes no CA offline and no root trusted: only the inventory does. A CRL is returned
+only if its signature verifies, and the caller must compare the certificate with the roots that it trusts.
+"""
+
+from __future__ import annotations
+
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+_JOURNAL = canonical.hash_bytes(b"copies")
+_TEXTS = ("host", "key", "path", "id", "not_after", "next_update", "crl_due", "certificate")
+_FIELDS = {**dict.fromkeys(_TEXTS, str), "crls": list}
+
+
+@dataclass(frozen=True)
+class CaCopy:
+    """A CA as a run last reached it.
+
+    Attributes:
+        host: Empty for the controller.
+        key: The identity of its key's location.
+        path: The path of its certificate.
+        id: The authority key identifier of its certificates.
+        next_update, crl_due: When its CRL expires and is due; empty if it has none.
+        certificate: Its certificate and chain in PEM; empty unless it is offline.
+        crls: If it is offline, ``certificate`` and ``crl`` in PEM for its current key and each former one.
+    """
+
+    host: str
+    key: str
+    path: str
+    id: str
+    not_after: str
+    next_update: str
+    crl_due: str
+    certificate: str
+    crls: list[dict[str, str]]
+
+    @property
+    def is_offline(self) -> bool:
+        """Whether its issuer had the option ``offline``."""
+        return bool(self.certificate)
+
+    @property
+    def expires(self) -> str:
+        """When its certificate or its CRL expires, whichever is first."""
+        return min(self.not_after, self.next_update or self.not_after)
+
+
+def read_all(vault: Vault | None) -> list[CaCopy]:
+    """Return the copies of all CAs. A damaged one counts as missing, which its users report."""
+    if vault is None or isinstance(vault, EmptyVault):
+        return []
+    copies = []
+    for members in journal.read(vault, paths.observed_ca, [_JOURNAL])[_JOURNAL].entries.values():
+        try:
+            copies.append(parse(dict(members)))
+        except FormatError:
+            continue
+    return copies
+
+
+def read(vault: Vault | None, host: str | None, key: str) -> CaCopy | None:
+    """Return the copy of the CA with this key location on a host, or on the controller for None."""
+    address = (host or "", KeyLocation.parse(key).identity)
+    return next((copy for copy in read_all(vault) if (copy.host, copy.key) == address), None)
+
+
+def record(vault: Vault | None, copy: CaCopy) -> list[str]:
+    """Store a copy if it has changed. Return a warning if that fails."""
+    if vault is None or isinstance(vault, EmptyVault):
+        return []
+    name = f"{copy.host}:{copy.key}"
+
+    def revise(table: journal.Table) -> journal.Entries:
+        previous = table.entries.get(name, {})
+        if previous.get("id") == copy.id and previous.get("next_update") and not copy.next_update:
+            return table.entries  # the CA has lost its CRL, and the published one still expires
+        return {**table.entries, name: asdict(copy)}
+
+    try:
+        journal.update(vault, paths.observed_ca, _JOURNAL, revise)
+    except VaultError as error:
+        return [f"the vault's copy of the CA {copy.path} is out of date until the playbook rotate reaches it: {error}"]
+    return []
+
+
+def parse(members: dict[str, Any]) -> CaCopy:
+    """Return a copy, or raise FormatError if it is malformed or a CRL does not verify."""
+    canonical.check_fields(members, _FIELDS, "the copy of a CA")
+    copy = CaCopy(**members)
+    times.parse(copy.not_after)
+    if copy.next_update or copy.crl_due:
+        times.parse(copy.next_update)
+        times.parse(copy.crl_due)
+    for pair in copy.crls:
+        canonical.check_fields(pair, {"certificate": str, "crl": str}, "the copy of a CRL")
+    return copy
