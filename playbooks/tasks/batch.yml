@@ -53,6 +53,7 @@
     - name: Fail if the host is unreachable
       keyops.lifecycle.inventory_check:
       vars:
+        __keyops_excuses_offline_host: true  # the role decides whether it needs such a host
         __keyops_fails_with:
           - error_class: HostError
             msg: "the host is unreachable: {{ __keyops_connection.msg | default('see above') }}"

@@ -32,6 +32,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycl
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import inventory_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.inventory_check import Host
 
+#: A playbook sets this variable on the task that fails an unreachable host.
+_EXCUSES_OFFLINE_HOST = "__keyops_excuses_offline_host"
+
 
 class ActionModule(LifecycleAction):
     """Find mistakes in the variables of a play's hosts."""
@@ -42,6 +45,8 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
+        if self._variables.get(_EXCUSES_OFFLINE_HOST) and task.is_offline_host(task.host):
+            return {"changed": False, "results": []}
         if repeated_failures.REQUEST in self._variables:
             return repeated_failures.join(evaluate(self._templar, self._variables, repeated_failures.REQUEST) or [])
         if self._variables.get(host_samples.REQUEST):

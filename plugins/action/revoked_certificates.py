@@ -11,6 +11,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.modules.revoked_certificates import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.revoked_certificates import run
 
 
@@ -26,4 +27,4 @@ class ActionModule(LifecycleAction):
     def _validate_options(self) -> dict[str, Any]:
         params = super()._validate_options()
         self.accepts_read_only_vault = params["days"] is None  # a revocation must work with a read-only vault
-        return params
+        return absent_cas.apply_defaults(params, self._user_options)

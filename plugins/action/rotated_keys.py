@@ -10,6 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
+from ansible.errors import AnsibleConnectionFailure
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.rotated_keys import ARGUMENT_SPEC
@@ -24,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, unknown_names
@@ -111,6 +114,38 @@ class ActionModule(LifecycleAction):
         return {} if self._user_options.get("compromised") else self._gather_names(declared)
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
+        try:
+            return self._rotate(task)
+        except AnsibleConnectionFailure as error:
+            if task.params["previous"] or self._host_changes:
+                raise
+            if task.is_offline_host(task.host):
+                return self._skip_offline_host(task, error)
+            if any(item.usage == "certificate_signing" for item in self._declared):
+                raise AnsibleConnectionFailure(f"{str(error).rstrip()}. {absent_cas.OPTION_HINT}") from None
+            raise
+
+    def _skip_offline_host(self, task: ControllerTask[Any], error: AnsibleConnectionFailure) -> TaskResult:
+        """Return the result for an offline CA's host that is switched off, unless the run needs it."""
+        params = task.params
+        named = [*params["key_ids"], *params["compromised"]]
+        is_selected = any(item.key in params["only"] for item in self._declared)
+        if is_selected or not absent_cas.may_stay_absent(task.vault, task.host, named=named):
+            message = f"{str(error).rstrip()}. {absent_cas.NEEDED}, and repeat this command"
+            raise AnsibleConnectionFailure(message) from None
+        task.show(f"{task.host} is unreachable and skipped, because its CA is offline.")
+        return {
+            "changed": False,
+            "results": [],
+            "key_ids": {},
+            "lost": None,
+            "outcomes": {},
+            "expires": {},
+            "switched": [],
+            "removed": [],
+        }
+
+    def _rotate(self, task: ControllerTask[Any]) -> TaskResult:
         others = [name for name in self._variables.get("ansible_play_hosts_all", ()) if name != task.host]
         peers = Peers(
             names=others,

@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import d
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.signed_certificates import run
 
 #: The role provision sets this variable while it obtains certificates.
@@ -28,7 +29,13 @@ class ActionModule(LifecycleAction):
     declared_guards = guards.Guards(destroys=(), policy=(guards.CA_KEY, guards.ISSUED_CERTIFICATE))
     process = staticmethod(run)
     only_reads_vault = True
+    accepts_read_only_vault = True
     accepts_missing_vault = True
+
+    def _validate_options(self) -> dict[str, Any]:
+        params = super()._validate_options()
+        self.only_reads_vault = not params["offline"]  # the vault keeps a copy of an offline CA's CRL
+        return absent_cas.apply_defaults(params, self._user_options)
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         try:

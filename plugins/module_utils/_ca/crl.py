@@ -46,7 +46,7 @@ _MAX_SIZE = 256 * 1024 * 1024
 class Crl:
     """A CA's current CRL, which can be replaced. Use it while the records are locked."""
 
-    def __init__(self, ca: CertificateAuthority, records: Records, days: int) -> None:
+    def __init__(self, ca: CertificateAuthority, records: Records, days: int, is_offline: bool = False) -> None:
         """Load the CA's current CRL, if there is one.
 
         Raises:
@@ -57,6 +57,7 @@ class Crl:
         self._ca = ca
         self._records = records
         self._days = days
+        self._is_offline = is_offline
         self.path = os.path.join(records.path, CRL_PEM)
         self._der_path = os.path.join(records.path, CRL_DER)
 
@@ -98,7 +99,7 @@ class Crl:
         if der_file is None or der_file.content != self._current.public_bytes(Encoding.DER):
             return True
 
-        is_fresh = crl_dates.is_fresh(get_utc_time(self._current, "next_update"), self._days)
+        is_fresh = crl_dates.is_fresh(get_utc_time(self._current, "next_update"), self._days, self._is_offline)
         return not is_fresh or self._current.issuer != self._ca.chain[0].subject
 
     def write(self, revocations: Mapping[str, Revocation], key: Any, imported_number: int) -> None:

@@ -5,6 +5,7 @@
 
 A CRL is due when a third of its period has passed. That is earlier than a certificate with the same lifetime
 (plugin_utils/_certificates/due_dates.py), because a CRL has yet to be published, and relying parties cache it.
+An offline CA's is due at most 60 days before it expires, because each one takes a ceremony.
 A CRL that is not recognized here is not fresh: crl.py then reads all of it, and decides.
 """
 
@@ -21,19 +22,27 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 
+_OFFLINE_LEAD_TIME = datetime.timedelta(days=60)
 _HEAD_SIZE = 4096
 _PEM_BEGIN = b"-----BEGIN X509 CRL-----"
 _UTC_TIME = 0x17
 _GENERALIZED_TIME = 0x18
 
 
-def is_fresh(next_update: datetime.datetime, days: int) -> bool:
-    """Return whether a CRL has more than two thirds of ``days`` left, and not more than all of them."""
-    period = datetime.timedelta(days=days)
-    return period * 2 / 3 < next_update - times.now() <= period
+def compute_due_time(next_update: datetime.datetime, days: int, is_offline: bool) -> datetime.datetime:
+    """Return the time from which a CRL with a period of ``days`` is due."""
+    lead_time = datetime.timedelta(days=days) * 2 / 3
+    return next_update - (min(lead_time, _OFFLINE_LEAD_TIME) if is_offline else lead_time)
 
 
-def read_fresh_next_update(ca: CertificateAuthority, records: Records, days: int) -> datetime.datetime | None:
+def is_fresh(next_update: datetime.datetime, days: int, is_offline: bool = False) -> bool:
+    """Return whether a CRL is not due yet, and has at most ``days`` left."""
+    return next_update - datetime.timedelta(days=days) <= times.now() < compute_due_time(next_update, days, is_offline)
+
+
+def read_fresh_next_update(
+    ca: CertificateAuthority, records: Records, days: int, is_offline: bool = False
+) -> datetime.datetime | None:
     """Return the nextUpdate of the CA's CRL if it is fresh, names this CA and begins alike in both files; else None."""
     der_head = _read_head(records, CRL_DER)
     pem_head = _read_head(records, CRL_PEM)
@@ -46,7 +55,7 @@ def read_fresh_next_update(ca: CertificateAuthority, records: Records, days: int
     except (FormatError, ValueError):
         return None
 
-    if issuer.whole == ca.chain[0].subject.public_bytes() and is_fresh(next_update, days):
+    if issuer.whole == ca.chain[0].subject.public_bytes() and is_fresh(next_update, days, is_offline):
         return next_update
     return None
 

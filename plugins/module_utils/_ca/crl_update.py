@@ -66,7 +66,7 @@ class CrlUpdate:
         self._ca = ca
         self._records = records
         self._ca_directory = os.path.realpath(os.path.dirname(params["certificate"]))
-        self.crl = Crl(ca, records, params["crl_days"])
+        self.crl = Crl(ca, records, params["crl_days"], params.get("offline", False))
         self.revocations = records.read_revocations()
         self.is_due = False
         self.refusal: str | None = None

@@ -70,7 +70,11 @@ def verify(signed: Any, key: Any) -> Verification:
 
 def _verify(signed: Any, key: Any) -> Verification:
     """Check a signature, and let the library raise if it is invalid or its algorithm is unknown."""
-    content = getattr(signed, "tbs_certificate_bytes", None) or signed.tbs_certrequest_bytes
+    content = (
+        getattr(signed, "tbs_certificate_bytes", None)
+        or getattr(signed, "tbs_certlist_bytes", None)
+        or signed.tbs_certrequest_bytes
+    )
     oid = signed.signature_algorithm_oid.dotted_string
     key_type = identity.read_algorithm_name(
         key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)

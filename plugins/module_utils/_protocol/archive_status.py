@@ -155,6 +155,8 @@ class CaRow(TypedDict):
     state: str
     crl_expires: str | None
     crl_state: str
+    #: For an offline CA, the time from which it has something to sign.
+    needed_from: str | None
     mount: str | None
 
 

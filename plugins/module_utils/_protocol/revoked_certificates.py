@@ -41,5 +41,18 @@ class CaDates(TypedDict):
     next_update: str
 
 
+class ReportedCopy(TypedDict):
+    """The internal return value ``ca_copy``. The controller's ``CaCopy`` describes its members."""
+
+    id: str
+    not_after: str
+    next_update: str
+    crl_due: str
+    certificate: str
+    crls: list[dict[str, str]]
+
+
+#: Returns only ``ca_copy``, for an offline CA whose key is absent.
+COPY: Step[None, str, RevocationRow] = Step("copy")
 #: The relay from the host is ``NOTES_NEEDED``, or the error class to report if a row has failed.
 REVOKE: Step[Notes | None, str, RevocationRow] = Step(None)

@@ -19,6 +19,7 @@ import os
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
+    ca_copy,
     ca_settings,
     crl_dates,
     noted_revocations,
@@ -68,10 +69,20 @@ class _CrlWithheld(Exception):
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     """Revoke those of the given certificates that this CA issued, and update its CRL."""
+    if task.step == protocol.COPY.name:
+        return _copy_ca(task.params)
     try:
         return _process_certificates(task)
     except NotesNeeded:
         return FlowResult(False, [], relay=NOTES_NEEDED)
+
+
+def _copy_ca(params: protocol.Options) -> FlowResult[str, RevocationRow]:
+    """Report the CA's certificate and CRLs, which needs no key."""
+    ca = CertificateAuthority(safe_files.read_file(params["certificate"], follow_links=True))
+    warnings: list[str] = []
+    copy = ca_copy.build(params, ca, warnings)
+    return FlowResult(False, [], relay="", warnings=warnings, extra={"ca_copy": copy})
 
 
 def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
@@ -123,6 +134,8 @@ def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, R
         warnings += ca.list_expiry_warnings(days, times.now())
         records = Records(task.params["records"], task.params["certificate"], ca.key_id)
         extra = {**extra, "ca_dates": crl_dates.describe(ca, records)}
+    if days is not None or task.params.get("offline"):
+        extra = {**extra, "ca_copy": ca_copy.build(task.params, ca, warnings)}
     return FlowResult(changed, results, relay=error_class, warnings=warnings, extra=extra)
 
 
@@ -189,7 +202,7 @@ def _revoke(
     with contextlib.nullcontext() if task.check_mode else records.locked():
         notes = task.read_relay(protocol.REVOKE)
         if not certificates and not has_new_notes(records, notes):
-            unchanged = _describe_current_crl(ca, records, params["crl_days"])
+            unchanged = _describe_current_crl(ca, records, params["crl_days"], params.get("offline", False))
             if unchanged is not None:
                 return False, [], unchanged
 
@@ -219,10 +232,12 @@ def _apply(task: HostTask[protocol.Options], ca: CertificateAuthority, update: C
             update.apply(key)
 
 
-def _describe_current_crl(ca: CertificateAuthority, records: Records, days: int) -> protocol.CrlResult | None:
+def _describe_current_crl(
+    ca: CertificateAuthority, records: Records, days: int, is_offline: bool
+) -> protocol.CrlResult | None:
     """Return the module's return values if the CRL is fresh and the index shows that it is complete; else None."""
     ca_settings.check_crl_days(days)
-    next_update = crl_dates.read_fresh_next_update(ca, records, days)
+    next_update = crl_dates.read_fresh_next_update(ca, records, days, is_offline)
     if next_update is None or not revocation_index.is_current(records):
         return None
     return {"crl": os.path.join(records.path, CRL_PEM), "next_update": times.format_time(next_update), "serials": []}

@@ -19,7 +19,12 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates, revocation_index
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
+    ca_copy,
+    ca_settings,
+    crl_dates,
+    revocation_index,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
     CertificateAuthority,
     build_url_extensions,
@@ -87,7 +92,10 @@ class _Revocations:
 
 def _has_fresh_crl(ca: CertificateAuthority, records: Records, params: protocol.Options) -> bool:
     """Return whether the CA's CRL is fresh, or the CA can have none."""
-    return not ca.may_sign_crls or crl_dates.read_fresh_next_update(ca, records, params["crl_days"]) is not None
+    return (
+        not ca.may_sign_crls
+        or crl_dates.read_fresh_next_update(ca, records, params["crl_days"], params.get("offline", False)) is not None
+    )
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -137,7 +145,9 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     rows = [_build_row(signed.get(index), ca) for index in range(len(params["requests"]))]
     for index, message in errors.items():
         rows[index]["error"] = message
-    extra = {}
+    extra: dict[str, object] = {}
+    if params.get("offline"):
+        extra["ca_copy"] = ca_copy.build(params, ca, warnings)
     if creation_warnings:
         extra["new_records"] = protocol.NewRecords(key_id=ca.key_id, warnings=creation_warnings)
     return FlowResult(bool(builders) or has_new_crl, rows, warnings=warnings + revocations.warnings, extra=extra)

@@ -46,6 +46,8 @@ class ControllerTask(Generic[OptionsT_co]):
         uses_other_vault: Returns whether one of those hosts is known to use a different vault than this task.
         read_shared_keys: Returns the keys that one of those hosts declares with ``shared_hsm``.
         is_issuer: Returns whether an issuer in the inventory signs with the key at a location on the task's host.
+        is_offline: Returns whether an issuer declares the CA offline that has this host and key location.
+        is_offline_host: Returns whether a host of the inventory has only offline CAs.
         read_disk_credential: Evaluates the passphrase or key file of a device in the play's ``keyops_disks``.
         find_chain_files: Returns the host's declared files that may have CA certificates; None outside a play.
         transport: Ansible's connection type; ``local`` is this machine.
@@ -70,6 +72,8 @@ class ControllerTask(Generic[OptionsT_co]):
     uses_other_vault: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     read_shared_keys: ReadSharedKeys = field(default=lambda _host: (), repr=False)
     is_issuer: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
+    is_offline: Callable[[str, str], bool] = field(default=lambda _host, _location: False, repr=False)
+    is_offline_host: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     read_disk_credential: Callable[[str], Mapping[str, object]] = field(default=lambda _device: {}, repr=False)
     find_chain_files: Callable[[], ChainFiles] | None = field(default=None, repr=False)
     transport: str = ""

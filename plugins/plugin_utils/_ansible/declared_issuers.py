@@ -4,8 +4,8 @@
 
 """Find out whether any issuer in the inventory signs with a key, which makes that a CA's key.
 
-The inventory is searched only when a run is about to destroy a key that could sign certificates, and once per play.
-Of an issuer, only ``host`` and ``key`` are evaluated.
+The inventory is searched only when a run is about to destroy a key that could sign certificates, or finds a CA's key or
+host absent, and once per play. Of an issuer, only ``host``, ``key`` and ``offline`` are evaluated.
 """
 
 from __future__ import annotations
@@ -15,6 +15,8 @@ from collections.abc import Iterator, Mapping
 from functools import cached_property
 from typing import Any
 
+from ansible.module_utils.parsing.convert_bool import boolean
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
@@ -22,6 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import f
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import CaAddress, build_address
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+
+#: A CA, and whether the issuer that names it declares it offline.
+_NamedCa = tuple[CaAddress, bool]
 
 
 class DeclaredIssuers:
@@ -36,31 +41,50 @@ class DeclaredIssuers:
         """Return whether an issuer may mean this key. The host may be the controller, or share its token."""
         location = KeyLocation.parse(key)
         may_be_shared = location.capabilities.can_be_shared_by_hosts
-        hosts = {address.host for address in self._addresses if address.key == location.identity}
+        hosts = {address.host for address, _is_offline in self._addresses if address.key == location.identity}
         return host in hosts or None in hosts or (may_be_shared and bool(hosts))
 
+    def is_offline(self, host: str, key: str) -> bool:
+        """Return whether an issuer declares the CA with this key offline. The host may be the controller."""
+        return any((build_address(name, key), True) in self._addresses for name in (host, None))
+
+    def is_offline_host(self, host: str) -> bool:
+        """Return whether a host has an offline CA, and no other key or disk that needs it every day."""
+        if host not in self._variables.get("groups", {}).get("all", ()):
+            return False
+        [(_name, variables, _own)] = iterate_host_variables([host], self._variables)
+        scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
+        try:
+            items = scope.read_items("keyops_keys", ("key", "purpose", "usage"))
+            if scope.read_list("keyops_disks") or not all(map(_may_be_ca, items)):
+                return False
+        except OptionError:  # the host then fails as unreachable
+            return False
+        offline = {address for address, is_offline in self._addresses if is_offline and address.host == host}
+        return bool(offline) and offline.issuperset(build_address(host, item.get("key")) for item in items)
+
     @cached_property
-    def _addresses(self) -> set[CaAddress]:
+    def _addresses(self) -> set[_NamedCa]:
         """The CAs that the task's own variables name, and those of all hosts."""
         # The first worker searches for all, because the cost would otherwise grow with the square of the fleet.
         topic = f"issuers {run_notes.name_play(self._variables)}"
         with run_logins.get_memory().locked(canonical.hash_bytes(topic.encode())):
             noted = run_notes.read(topic)
             if noted:
-                addresses = {CaAddress(host, key) for host, key in json.loads(noted.pop())}
+                addresses = {(CaAddress(host, key), offline) for host, key, offline in json.loads(noted.pop())}
             else:
                 addresses = self._search_inventory()
-                run_notes.add(topic, json.dumps([(address.host, address.key) for address in addresses]))
+                run_notes.add(topic, json.dumps([(ca.host, ca.key, offline) for ca, offline in addresses]))
         return addresses.union(self._read(self._variables))
 
-    def _search_inventory(self) -> set[CaAddress]:
+    def _search_inventory(self) -> set[_NamedCa]:
         hosts = self._variables.get("groups", {}).get("all", ())
-        addresses: set[CaAddress] = set()
+        addresses: set[_NamedCa] = set()
         for _name, variables, _own in iterate_host_variables(hosts, self._variables):
             addresses.update(self._read(variables))
         return addresses
 
-    def _read(self, variables: Mapping[str, Any]) -> Iterator[CaAddress]:
+    def _read(self, variables: Mapping[str, Any]) -> Iterator[_NamedCa]:
         """Yield the CAs that one host names. Its own tasks report what cannot be evaluated."""
         scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
         try:
@@ -80,10 +104,15 @@ class DeclaredIssuers:
                 yield address
 
 
-def _read_address(scope: VariableScope, written: object) -> CaAddress | None:
+def _read_address(scope: VariableScope, written: object) -> _NamedCa | None:
     """Return the CA that an unevaluated issuer names, or None if it is of another kind."""
     issuer = scope.expand(written, "issuer")
     settings = scope.expand(issuer.get("authority"), "issuer") if isinstance(issuer, Mapping) else None
     if not isinstance(settings, Mapping):
         return None
-    return build_address(scope.expand(settings.get("host"), "issuer"), scope.expand(settings.get("key"), "issuer"))
+    address = build_address(scope.expand(settings.get("host"), "issuer"), scope.expand(settings.get("key"), "issuer"))
+    return address, boolean(str(scope.expand(settings.get("offline"), "issuer")), strict=False)
+
+
+def _may_be_ca(item: Mapping[str, object]) -> bool:
+    return item.get("purpose") in ("ca", ["ca"]) or item.get("usage") == "certificate_signing"

@@ -306,6 +306,7 @@ class LifecycleAction(ModuleRunner):
         if guard and not new_path:
             expected = guard.watch(vaults["vault"])
 
+        issuers = DeclaredIssuers(self._templar, self._variables)
         return ControllerTask(
             params=params,
             vault=vaults.get("vault"),
@@ -320,7 +321,9 @@ class LifecycleAction(ModuleRunner):
             hosts=self._variables.get("groups", {}).get("all", ()),
             uses_other_vault=self._host_vaults.uses_other_vault,
             read_shared_keys=self._sharing.read,
-            is_issuer=partial(DeclaredIssuers(self._templar, self._variables).is_issuer, host),
+            is_issuer=partial(issuers.is_issuer, host),
+            is_offline=issuers.is_offline,
+            is_offline_host=issuers.is_offline_host,
             read_disk_credential=lambda device: DiskVariable(self._templar, self._variables).read_credential(device),
             find_chain_files=partial(self._find_chain_files, host),
             transport=self._transport,

@@ -35,7 +35,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_reasons, placeholders
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    absent_cas,
+    due_reasons,
+    placeholders,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.due_reasons import Reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
@@ -199,6 +203,8 @@ def _plan_missing_key(options: KeyOptions, host: HostFacts) -> KeyPlan:
             generate = offer(text, "set_option", key=options.key, option="lost", value="replace")
         remove = offer(f"remove {options.key} from keyops_keys", "remove_item", key=options.key)
         message = f"{options.key} is missing, but its certificate or CSR exists. {restore}, {generate}, or {remove}"
+        if options.is_ca:
+            message += f". {absent_cas.OPTION_HINT}"
         return KeyPlan("missing", problem=KeyNotFound(message))
     if host.successor is None:
         return KeyPlan("missing")

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import de
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     due_warnings,
+    offline_cas,
     planned_keys,
     rotation_peers,
 )
@@ -81,6 +82,7 @@ def survey(state: RotationState, peers: Peers) -> None:
     state.warnings += warnings
 
     state.plan(keys)
+    offline_cas.postpone_renewals(state)
     for key in keys:
         if state.progress.is_first and not _is_affected(state, state.planned[key]):
             _exclude(state, key)
@@ -199,7 +201,7 @@ def _evaluate_refusals(state: RotationState) -> None:
     first_key_ids = {row["key"]: row["key_id"] for row in state.progress.results}
     for key in state.list_open():
         refusal = state.progress.of(key).refusal
-        if not refusal:
+        if not refusal or offline_cas.is_waiting(state, key):
             continue
         if state.inspections.rows[key]["key_id"] == first_key_ids[key]:
             state.progress.fail(key, IssuerRefused(refusal))

@@ -19,7 +19,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, due_reasons, engine_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    absent_cas,
+    due_dates,
+    due_reasons,
+    engine_dates,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     InstalledCertificate,
@@ -27,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    ca_copies,
     key_notes,
     observed_cas,
     observed_keys,
@@ -185,6 +191,9 @@ def _describe_cas(vault: Vault, certificates: Iterable[Certificate], now: dateti
             dates_by_id[current["id"]] = current
             mounts_by_id[current["id"]] = mount
 
+    copies = ca_copies.read_all(vault) if by_ca else []
+    offline = {copy.id: copy for copy in copies if copy.is_offline}
+
     rows = []
     for (name, ca_id), issued in sorted(by_ca.items()):
         row = CaRow(
@@ -194,6 +203,7 @@ def _describe_cas(vault: Vault, certificates: Iterable[Certificate], now: dateti
             state=UNKNOWN,
             crl_expires=None,
             crl_state=UNKNOWN,
+            needed_from=None,
             mount=mounts_by_id.get(ca_id),
         )
         dates = dates_by_id.get(ca_id)
@@ -202,8 +212,27 @@ def _describe_cas(vault: Vault, certificates: Iterable[Certificate], now: dateti
             row["state"] = _evaluate_ca(dates, issued, now)
             row["crl_expires"] = dates["next_update"] or None
             row["crl_state"] = _evaluate_crl(dates, now, is_engine=ca_id in mounts_by_id)
+        if ca_id in offline:
+            _add_offline_dates(row, offline[ca_id], issued, now)
         rows.append(row)
     return sorted(rows, key=lambda row: row["state"] == UNKNOWN)
+
+
+def _add_offline_dates(
+    row: CaRow, copy: ca_copies.CaCopy, issued: Iterable[Certificate], now: datetime.datetime
+) -> None:
+    """Complete an offline CA's row from its copy, which every use of the CA updates."""
+    due_times = [times.parse(absent_cas.find_due_time(copy))]
+    for dates in map(_parse_dates, issued):
+        due_times.append(due_dates.compute_due_time(dates.not_before, dates.not_after, due_dates.DEFAULT_AHEAD))
+    row["needed_from"] = times.format_time(min(due_times))
+    if row["state"] == UNKNOWN:
+        row["expires"] = copy.not_after
+        row["state"] = "expired" if times.parse(copy.not_after) <= now else "valid"
+    row["crl_expires"] = copy.next_update or None
+    row["crl_state"] = "none"
+    if copy.next_update:
+        row["crl_state"] = "expired" if times.parse(copy.next_update) <= now else "valid"
 
 
 def _evaluate_ca(dates: CaDates, issued: Iterable[Certificate], now: datetime.datetime) -> str:

@@ -58,6 +58,7 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
     steps += _recommend_for_volumes(status["disks"]["counts"])
     steps += _recommend_for_alarms(status)
     steps += _recommend_for_departures(status)
+    steps += _recommend_for_offline_cas(status)
     steps += _recommend_for_certificates(status["certificates"])
     steps += _recommend_for_former_quorums(status, survey, waiting)
     steps += _recommend_for_lost_keys(status)
@@ -145,6 +146,12 @@ def _recommend_for_departures(status: Status) -> Iterator[_Step]:
         else:
             variable = json.dumps({"keyops_departed_owner": owner})
         yield _Step(f"Finish revoking the certificates of {owner}.", "compromise", (variable, "keyops_reason=REASON"))
+
+
+def _recommend_for_offline_cas(status: Status) -> Iterator[_Step]:
+    for ca in status["certificates"]["cas"]:
+        if ca["needed_from"] and ca["needed_from"] <= status["time"]:
+            yield _Step(f"Bring the host and key of the offline CA {ca['name']} online, and rotate.", "rotate")
 
 
 def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:

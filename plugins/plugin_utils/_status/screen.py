@@ -178,7 +178,8 @@ def _format_ca(row: CaRow) -> str:
         return f"{row['name']}: expiry not seen; for your own CA, rotate the hosts that it has certified"
     certificate = _EXPIRY_TEXTS[row["state"]].format(row["expires"])
     crl = _EXPIRY_TEXTS[row["crl_state"]].format(row["crl_expires"])
-    return f"{row['name']}: certificate {certificate}; CRL {crl}"
+    offline = f"; offline, needed for rotate from {row['needed_from']}" if row.get("needed_from") else ""
+    return f"{row['name']}: certificate {certificate}; CRL {crl}{offline}"
 
 
 def _format_key_counts(counts: KeyCounts) -> str:

@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, new_ca_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, due_dates, new_ca_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import disk_results
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
@@ -82,6 +82,12 @@ def run(task: _Task, declared: Sequence[Declaration] = (), cas: DeclaredCas | No
     Raises:
         HostFailed: A step failed for a key or for all; the result includes everything that was done.
     """
+    offline = _list_offline_cas(task)
+    if offline:
+        task = _without_keys(task, offline)
+        if len(offline) == len(declared) and not task.params["disks"]:
+            return {"changed": False, "results": []}  # the host may be switched off
+
     connection = ProvisioningConnection(task.send, task.params["disks"])
     host = task.describe_host(connection)
     disks = disk_enrolment.DiskEnrolment(
@@ -165,7 +171,28 @@ def _skip_departed(task: _Task, owned: Sequence[declared_owners.OwnedItem]) -> _
     departed = declared_owners.find_departed(task.vault, owned)
     for item, person in departed.items():
         task.warn(declared_owners.explain_departure(item, person))
-    skipped = {item.location for item in departed}
+    return _without_keys(task, [item.location for item in departed])
+
+
+def _list_offline_cas(task: _Task) -> list[str]:
+    """Return and report the keys of the offline CAs that are in use. Their absence is no loss, so none is generated."""
+    keys = []
+    for item in task.params["generate"]:
+        if item["usage"] != "certificate_signing" or item["state"] != "present":
+            continue
+        key = item["key"]
+        copies = [absent_cas.read_copy(task.vault, host, key) for host in (task.host, "localhost")]
+        # Only then is the inventory searched.
+        may_be_offline = item["lost"] == "replace" or any(copy and copy.is_offline for copy in copies)
+        if may_be_offline and task.is_offline(task.host, key):
+            keys.append(key)
+            remedy = "To change it, run provision without offline in its issuers"
+            task.show(escape_controls(f"{task.host}: {key} is skipped, because its CA is offline. {remedy}."))
+    return keys
+
+
+def _without_keys(task: _Task, locations: Sequence[str]) -> _Task:
+    skipped = set(locations)
     params: Any = dict(task.params)
     for option in KEYS_OPTION_BY_MODULE.values():
         params[option] = [item for item in params[option] if item["key"] not in skipped]

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -15,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_ce
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, revocation_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas, reported_revocations
 
@@ -30,23 +31,69 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             lambda notes: task.call(protocol.REVOKE, notes), task.vault, task.check_mode, warnings, digest
         )
     except HostFailed as error:
-        rows = [build_row(certificate, "failed", str(error)) for certificate in certificates]
-        raise HostFailed({**error.result, "results": rows}) from error
+        is_routine = not certificates and not task.params.get("create_crl", True)
+        if is_routine and error.result.get("error_class") in absent_cas.ERRORS:
+            return _handle_absence(task, {**error.result, "results": []})
+        failure = absent_cas.explain_failure(error.result, task.params)
+        rows = [build_row(certificate, "failed", failure["msg"]) for certificate in certificates]
+        raise HostFailed({**failure, "results": rows}) from error
 
+    result = dict(reply.raw)
+    reported_copy = result.pop("ca_copy", None)
     if not task.check_mode:
+        warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
         requested = {canonical.hash_bytes(certificate) for certificate in certificates}
         revoked = requested.intersection(reported_revocations.list_digests(reply.results))
         warnings += reported_revocations.record(task.vault, revoked)
         warnings += ca_notes.record_reported(task.vault, certificates, revoked, task.params["reason"])
 
+    for row in reply.results:
+        if row["state"] == "failed":
+            row["problem"] = absent_cas.add_remedy(row["problem"] or "", reply.relay, task.params)
     problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]
     if problems:
         distinct_problems = dict.fromkeys(problems)
         message = f"not all certificates are revoked: {'; '.join(distinct_problems)}"
-        raise HostFailed({**reply.raw, "failed": True, "msg": message, "error_class": reply.relay})
+        raise HostFailed({**result, "failed": True, "msg": message, "error_class": reply.relay})
 
-    result = dict(reply.raw)
+    if task.params.get("offline") and not certificates:
+        task.show(
+            absent_cas.describe_need(absent_cas.parse_copy(task.host, task.params, reported_copy), task.inventory)
+        )
     dates = result.pop("ca_dates", None)
     if not task.check_mode:
         warnings += observed_cas.record(task.vault, dates)
     return add_warnings(result, warnings)
+
+
+def _handle_absence(task: ControllerTask[protocol.Options], failure: TaskResult) -> TaskResult:
+    """Return the result of a routine renewal whose CA is absent, or raise HostFailed if it cannot wait."""
+    params = task.params
+    name = f"{params['certificate']} on {task.host}"
+    unchanged = {"changed": False, "results": []}
+    copy = absent_cas.read_copy(task.vault, task.host, params["key"])
+    if not params.get("offline"):
+        if failure["error_class"] != HostError.__name__ or copy is None or absent_cas.is_due(copy):
+            raise HostFailed(absent_cas.explain_failure(failure, params))
+        warning = f"The CA {name} was not reached, and is needed from {absent_cas.find_due_time(copy)}"
+        return add_warnings(unchanged, [f"{warning}. {absent_cas.OPTION_HINT}"])
+
+    warnings = []
+    if failure["error_class"] in absent_cas.KEY_ERRORS:
+        reported = task.call(protocol.COPY, None).raw.get("ca_copy")
+        copy = absent_cas.parse_copy(task.host, params, reported)
+        if not task.check_mode:
+            warnings += absent_cas.keep_copy(task.vault, task.host, params, reported)
+    if copy and absent_cas.has_expired(copy):
+        raise HostFailed(
+            {**failure, "msg": f"{failure['msg'].rstrip()}. {absent_cas.describe_need(copy, task.inventory)}"}
+        )
+
+    if copy and absent_cas.is_due(copy):
+        warnings.append(absent_cas.describe_need(copy, task.inventory))
+    elif copy and copy.is_offline:
+        task.show(absent_cas.describe_need(copy, task.inventory))
+    else:
+        ceremony = absent_cas.describe_ceremony(task.inventory)
+        warnings.append(f"The offline CA {name} is needed now: keyops_vault has no copy of its CRL. {ceremony}")
+    return add_warnings(unchanged, warnings)

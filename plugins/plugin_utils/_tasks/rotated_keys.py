@@ -57,6 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import de
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     kept_predecessors,
+    offline_cas,
     rotation_observations,
     rotation_peers,
     rotation_predictions,
@@ -150,6 +151,7 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
     """Take every step that is possible now."""
     _repeat_if_overtaken(state, lambda _is_repeated: rotation_survey.survey(state, peers))  # 1
     if state.progress.is_first:
+        offline_cas.skip_absent_keys(state, task.is_offline)
         _record_findings(task, state)
     state.accept_plans(state.planned)
     shared_switches.begin_task(state, peers, task.lockstep)

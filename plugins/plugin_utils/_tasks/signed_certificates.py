@@ -18,10 +18,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostFailed,
     add_warnings,
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    absent_cas,
     issuer_settings,
     new_ca_keys,
     revocation_notes,
@@ -31,6 +33,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Issue certificates on the CA's host."""
+    try:
+        return _issue(task)
+    except HostFailed as error:
+        raise HostFailed(absent_cas.explain_failure(error.result, task.params)) from error
+
+
+def _issue(task: ControllerTask[protocol.Options]) -> TaskResult:
     csrs = task.params["requests"]
     if task.policy is None or not csrs:
         return _sign(task, csrs)
@@ -85,5 +94,8 @@ def _sign(task: ControllerTask[protocol.Options], csrs: Sequence[str]) -> TaskRe
         digest,
     )
     result = dict(reply.raw)
+    reported_copy = result.pop("ca_copy", None)
+    if not task.check_mode:
+        warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
     warnings += new_ca_keys.warn_of_new_records(result.pop("new_records", None))
     return add_warnings(result, warnings)

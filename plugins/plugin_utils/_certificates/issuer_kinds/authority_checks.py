@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_sto
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import CaKeyFacts, Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import issuer_keys
 
 
@@ -68,6 +68,7 @@ def explain_error(error: KeyopsError, params: Options, failure: str) -> KeyopsEr
         path = params["key"] if isinstance(error, KeyNotFound) else params["certificate"]
         restore = offer("Restore the file on the controller", "restore_file", path=path)
         message += f". {restore}, or {offer('correct its path in issuer.authority', 'correct')}"
+        message += f". {absent_cas.OPTION_HINT}"
     elif isinstance(error, WrongPassphrase):
         message += ". Correct issuer.authority.key_passphrase"
     return type(error)(message)

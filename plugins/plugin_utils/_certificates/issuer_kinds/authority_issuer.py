@@ -30,7 +30,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, new_ca_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    absent_cas,
+    issuer_settings,
+    new_ca_keys,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import (
     authority_checks,
     authority_crls,
@@ -55,6 +59,11 @@ class AuthorityIssuer(Issuer):
     has_own_records = True
     relies_on_challenge = True
 
+    @property
+    def _is_at_hand(self) -> bool:
+        """Whether the controller can expect to read the CA's files."""
+        return "host" not in self.settings and not absent_cas.is_declared_offline(self.settings)
+
     def identify(self) -> str:
         if "host" in self.settings:
             return f"authority {self.settings['host']}:{self.settings['certificate']}"
@@ -73,7 +82,7 @@ class AuthorityIssuer(Issuer):
         obstacle = context.ca_obstacles.get(str(self.settings["certificate"]))
         if obstacle and "host" not in self.settings:
             raise FileMissing(f"the CA certificate {params['certificate']} does not exist: {obstacle}")
-        ca = authority_checks.check_ca(params, "host" not in self.settings, context.decrypt)
+        ca = authority_checks.check_ca(params, self._is_at_hand, context.decrypt)
         if context.usage and context.policy is not None:
             authority_checks.check_validity_limit(params["days"], ca, context.usage, context.policy, self.kind)
 
@@ -82,7 +91,7 @@ class AuthorityIssuer(Issuer):
             return []
         local_settings = issuer_settings.select(self.settings, _SIGNING_OPTIONS)
         params, _warnings = issuer_settings.read_ca_options(local_settings, playbook_dir)
-        return authority_checks.check_key_policy(params, "host" not in self.settings, policy, is_first)
+        return authority_checks.check_key_policy(params, self._is_at_hand, policy, is_first)
 
     def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
@@ -113,7 +122,7 @@ class AuthorityIssuer(Issuer):
         return authority_crls.revoke(params, certificates, reason, crl_context)
 
     def predict_warnings(self, playbook_dir: str) -> list[str]:
-        if "host" in self.settings:
+        if not self._is_at_hand:
             return []
         params, _warnings = issuer_settings.read_ca_options(self.settings, playbook_dir)
         ca = ca_settings.load_ca(params)
@@ -122,7 +131,7 @@ class AuthorityIssuer(Issuer):
 
     def needs_tasks(self) -> bool:
         settings = issuer_settings.require_dictionary(self.settings)
-        return "host" in settings or KeyLocation.parse(str(settings.get("key"))).file is None
+        return not self._is_at_hand or KeyLocation.parse(str(settings.get("key"))).file is None
 
     def find_revoking_module(self) -> str | None:
         return "revoked_certificates" if self.needs_tasks() else None
@@ -149,6 +158,8 @@ class AuthorityIssuer(Issuer):
             params, _warnings = issuer_settings.read_ca_options(self.settings, playbook_dir)
             ca = ca_settings.load_ca(params)
         except KeyopsError as error:
+            if not self._is_at_hand:  # the task that renews its CRL reports on it
+                return IssuerStatus()
             return IssuerStatus(warnings=(f"A CA cannot renew certificates ({error}). Correct issuer.authority",))
         records = Records(params["records"], params["certificate"], ca.key_id)
         return IssuerStatus(ca.not_after, tuple(ca.list_expiry_warnings(params["days"], now)), records)

@@ -13,12 +13,23 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    VaultError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+try:
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+except ImportError as error:
+    record_missing_library(error)
 
 _JOURNAL = canonical.hash_bytes(b"copies")
 _TEXTS = ("host", "key", "path", "id", "not_after", "next_update", "crl_due", "certificate")
@@ -108,4 +119,18 @@ def parse(members: dict[str, Any]) -> CaCopy:
         times.parse(copy.crl_due)
     for pair in copy.crls:
         canonical.check_fields(pair, {"certificate": str, "crl": str}, "the copy of a CRL")
+        _check_signature(pair["certificate"], pair["crl"])
     return copy
+
+
+def _check_signature(certificate_pem: str, crl_pem: str) -> None:
+    """Raise FormatError unless the first certificate's key has signed the CRL."""
+    certificate = x509_loading.load_certificate(pem.read_contents(certificate_pem, pem.CERTIFICATE)[0])
+    try:
+        is_valid = certificate_signature.is_signed_by(
+            x509.load_pem_x509_crl(crl_pem.encode()), certificate.public_key()
+        )
+    except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion) as error:
+        raise FormatError("the copy of a CRL cannot be read") from error
+    if not is_valid:
+        raise FormatError("the copy of a CRL is not signed by its CA")

@@ -1,0 +1,41 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report what the controller must know while a CA is absent. No private key is read."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates, former_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import ReportedCopy
+
+try:
+    from cryptography.hazmat.primitives.serialization import Encoding
+except ImportError as error:
+    record_missing_library(error)
+
+
+def build(params: CaOptions, ca: CertificateAuthority, warnings: list[str]) -> ReportedCopy:
+    """Return a CA's dates and, if it is offline, its certificates and CRLs. Add to ``warnings``."""
+    is_offline = params.get("offline", False)
+    dates = crl_dates.describe(ca, Records(params["records"], params["certificate"], ca.key_id))
+    copy = ReportedCopy(
+        id=dates["id"],
+        not_after=dates["not_after"],
+        next_update=dates["next_update"],
+        crl_due="",
+        certificate="",
+        crls=[],
+    )
+    if dates["next_update"]:
+        due_time = crl_dates.compute_due_time(times.parse(dates["next_update"]), params["crl_days"], is_offline)
+        copy["crl_due"] = times.format_time(due_time)
+    if is_offline:
+        copy["certificate"] = b"".join(certificate.public_bytes(Encoding.PEM) for certificate in ca.chain).decode()
+        crls = former_keys.read_crls(params, ca, warnings)
+        copy["crls"] = [{"certificate": found.certificate, "crl": found.crl} for found in crls]
+    return copy

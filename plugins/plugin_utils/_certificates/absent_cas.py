@@ -1,0 +1,149 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide whether a run can do without a CA whose host or key is absent, and report when the CA is needed.
+
+- Any CA's host may be unreachable while its CRL is not due.
+- An offline CA may be absent until its certificate or CRL expires, or its key is banned.
+- A revocation and a first certificate always need the CA.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileMissing,
+    FormatError,
+    HostError,
+    KeyNotFound,
+    TokenMissing,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies, observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: The classes of the errors that an absent key causes, and those of an absent key, directory or host.
+KEY_ERRORS = (KeyNotFound.__name__, TokenMissing.__name__)
+ERRORS = (*KEY_ERRORS, FileMissing.__name__, HostError.__name__)
+OPTION_HINT = "If this CA is kept offline, set offline: true in issuer.authority"
+#: The role passes on only the message of an issuer's failure, so a rotation recognizes an absence by this text.
+NEEDED = "The offline CA is needed: bring its host and key online"
+_OFFLINE_CRL_DAYS = 365
+
+
+def is_declared_offline(settings: Mapping[str, Any]) -> bool:
+    """Return the option ``offline`` of an unvalidated issuer, in any of Ansible's spellings."""
+    return str(settings.get("offline")).lower() in ("true", "yes", "on", "y", "t", "1")
+
+
+def apply_defaults(params: dict[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a CA's validated options with the defaults of an offline CA; ``given`` has those that the user has set."""
+    if params["offline"] and given.get("crl_days") is None:
+        return {**params, "crl_days": _OFFLINE_CRL_DAYS}
+    return params
+
+
+def add_remedy(message: str, error_class: object, params: CaOptions) -> str:
+    """Return the message of a CA's failure, with the remedy if the CA is absent."""
+    if error_class not in ERRORS:
+        return message
+    remedy = f"{NEEDED}, and repeat this command" if params.get("offline") else OPTION_HINT
+    return f"{message.rstrip().rstrip('.')}. {remedy}"
+
+
+def explain_failure(failure: TaskResult, params: CaOptions) -> TaskResult:
+    """Return a CA's failed result, with the remedy if the CA is absent."""
+    return {**failure, "msg": add_remedy(str(failure.get("msg", "")), failure.get("error_class"), params)}
+
+
+def describe_ceremony(inventory: Sequence[str]) -> str:
+    """Return the instruction that renews whatever is due at an offline CA."""
+    return f"Bring its host and key online, and run: {format_command(inventory, 'rotate')}"
+
+
+def read_copy(vault: Vault | None, host: str, key: str) -> CaCopy | None:
+    """Return the vault's copy of the CA on a task's host."""
+    return ca_copies.read(vault, _name_host(host), key)
+
+
+def parse_copy(host: str, params: CaOptions, reported: object) -> CaCopy:
+    """Return the copy that a CA's host has reported, or raise FormatError."""
+    if not isinstance(reported, dict):
+        raise FormatError("the CA's host has sent a malformed reply; check its Python interpreter, and run again")
+    key = KeyLocation.parse(params["key"]).identity
+    return ca_copies.parse({**reported, "host": _name_host(host), "key": key, "path": params["certificate"]})
+
+
+def keep_copy(vault: Vault | None, host: str, params: CaOptions, reported: object) -> list[str]:
+    """Store the copy that a CA's host has reported, if any, and return warnings."""
+    if reported is None:
+        return []
+    try:
+        return ca_copies.record(vault, parse_copy(host, params, reported))
+    except FormatError as error:
+        return [f"the vault's copy of the CA {params['certificate']} was not updated: {error}"]
+
+
+def _name_host(host: str) -> str:
+    return "" if named_hosts.is_controller(host) else host
+
+
+def has_expired(copy: CaCopy) -> bool:
+    """Return whether a CA's certificate or CRL has expired."""
+    return times.parse(copy.expires) <= times.now()
+
+
+def find_due_time(copy: CaCopy) -> str:
+    """Return the time from which a CA's CRL or its own certificate is due."""
+    certificate_due = times.format_time(times.parse(copy.not_after) - due_dates.DEFAULT_AHEAD)
+    return min(certificate_due, copy.crl_due or certificate_due)
+
+
+def is_due(copy: CaCopy) -> bool:
+    """Return whether a CA's CRL or its own certificate is due."""
+    return times.parse(find_due_time(copy)) <= times.now()
+
+
+def describe_need(copy: CaCopy, inventory: Sequence[str]) -> str:
+    """Return when an offline CA is needed, why, and with which command."""
+    when = "now" if is_due(copy) else f"from {find_due_time(copy)}"
+    subject = "CRL" if copy.expires == copy.next_update else "certificate"
+    verb = "expired" if has_expired(copy) else "expires"
+    return escape_controls(
+        f"The offline CA {copy.path} on {copy.host or 'the controller'} is needed {when}: its {subject} {verb} at "
+        f"{copy.expires}. {describe_ceremony(inventory)}"
+    )
+
+
+def may_stay_absent(vault: Vault | None, host: str, key: str | None = None, named: Collection[str] = ()) -> bool:
+    """Return whether the vault has no reason to need a host's offline CAs, or the one at ``key``.
+
+    Args:
+        named: The IDs of the keys that the run is asked to replace, or their first digits.
+    """
+    if vault is None:
+        return not named
+    keys = observed_keys.read_all(vault, [host])[host]
+    copies = [copy for copy in ca_copies.read_all(vault) if copy.host == host]
+    if key is not None:
+        observed_keys.respell(keys, [key])
+        keys = {key: keys[key]} if key in keys else {}
+        copies = []  # the task that renews the CRL reports its expiry
+    certificates = [observed.certificate for observed in keys.values() if observed.certificate]
+    if any(map(has_expired, copies)) or any(times.parse(found.not_after) <= times.now() for found in certificates):
+        return False
+    key_ids = {certificate.key_id for certificate in certificates}
+    is_named = any(key_id.startswith(tuple(named)) for key_id in key_ids)
+    return not is_named and not standing.find_banned(vault, key_ids)
