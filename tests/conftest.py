@@ -9,7 +9,9 @@ from __future__ import annotations
 import gc
 import os
 import random
+import sys
 import uuid
+from collections.abc import Iterator
 
 import hypothesis
 import pytest
@@ -48,6 +50,19 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def _new_controller(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Tests that start from copies of one vault must not see each other's log heads."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path_factory.getbasetemp() / f"state-{uuid.uuid4().hex}"))
+
+
+@pytest.fixture(autouse=True)
+def _new_run(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Tests that call actions in this process must not see each other's notes of the run."""
+    run_logins = sys.modules.get("ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.run_logins")
+    if run_logins is None:  # the tests of the hosts' code also run with a Python that the controller does not support
+        yield
+        return
+    memory = run_logins.RunMemory()
+    monkeypatch.setattr(run_logins, "_run", memory)
+    yield
+    memory.close()
 
 
 @pytest.fixture(autouse=True, scope="session")

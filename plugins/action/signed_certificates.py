@@ -28,13 +28,11 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=(guards.CA_KEY, guards.ISSUED_CERTIFICATE))
     process = staticmethod(run)
-    only_reads_vault = True
     accepts_read_only_vault = True
     accepts_missing_vault = True
 
     def _validate_options(self) -> dict[str, Any]:
         params = super()._validate_options()
-        self.only_reads_vault = not params["offline"]  # the vault keeps a copy of an offline CA's CRL
         return absent_cas.apply_defaults(params, self._user_options)
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:

@@ -16,6 +16,7 @@ description:
   - Revokes any certificate that the CA has signed, recorded or not, and writes C(crl.pem) and C(crl.der). Publishing
     them is up to you.
   - Without O(certificates) it refreshes the CRL if that is due.
+  - A key that a rotation has replaced still revokes its certificates and signs its own CRL, unless O(vault) bans it.
   - Before the first CRL, it imports the CA's earlier CRLs from the directory of O(certificate).
   - With O(vault), it signs no CRL and fails if the vault notes a revocation that the CA's records lack. It still
     records the revocations of O(certificates).
@@ -99,6 +100,17 @@ results:
       type: bool
       returned: if the CRL is withheld
       version_added: 1.1.0
+    crl:
+      description: Path of the CRL that lists it.
+      type: str
+      returned: if a former key of the CA has revoked it
+      version_added: 1.3.0
+former_crls:
+  description: Paths of the CRLs of the CA's former keys, in PEM. Each has C(crl.der) in its directory.
+  returned: if the CA has a former key
+  type: list
+  elements: str
+  version_added: 1.3.0
 serials:
   description: All serial numbers that this task added to the CRL or whose reason it changed, in hexadecimal.
   returned: with RV(crl)
@@ -106,7 +118,7 @@ serials:
   elements: str
 crl:
   description: Path of the CRL in PEM. C(crl.der) is in the same directory.
-  returned: on success, unless all certificates are from other issuers, or O(create_crl=false) skips the CA
+  returned: on success, unless the current key has issued none of the certificates, or O(create_crl=false) skips the CA
   type: str
 next_update:
   description: When the CRL expires. V(null) in check mode if there is none yet.

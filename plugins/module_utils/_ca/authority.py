@@ -59,6 +59,8 @@ except ImportError as error:
 BACKDATING = datetime.timedelta(hours=1)
 #: The time to replace a CA and to have clients trust its successor. A short-lived CA gets a third of its lifetime.
 _EXPIRY_NOTICE = datetime.timedelta(days=90)
+#: In a URL option, this stands for the first 16 digits of the CA's key ID, so that each key has its own URLs.
+KEY_ID_PLACEHOLDER = "{key_id}"
 _KNOWN_EXTENSIONS = ("KeyUsage", "ExtendedKeyUsage", "SubjectAlternativeName", "BasicConstraints", "TLSFeature")
 
 
@@ -270,11 +272,11 @@ def compute_validity(days: int, ca: CertificateAuthority | None) -> tuple[dateti
     return not_before, not_after
 
 
-def build_url_extensions(options: UrlOptions) -> list[x509.ExtensionType]:
+def build_url_extensions(options: UrlOptions, key_id: str = KEY_ID_PLACEHOLDER) -> list[x509.ExtensionType]:
     """Return the extensions for the options ``crl_url``, ``ca_issuers_url`` and ``ocsp_url``, or raise OptionError."""
-    crl = _parse_url("crl_url", options.get("crl_url"))
-    ca_issuers = _parse_url("ca_issuers_url", options.get("ca_issuers_url"))
-    ocsp = _parse_url("ocsp_url", options.get("ocsp_url"))
+    crl = _parse_url("crl_url", options.get("crl_url"), key_id)
+    ca_issuers = _parse_url("ca_issuers_url", options.get("ca_issuers_url"), key_id)
+    ocsp = _parse_url("ocsp_url", options.get("ocsp_url"), key_id)
 
     access = []
     if ocsp is not None:
@@ -290,13 +292,13 @@ def build_url_extensions(options: UrlOptions) -> list[x509.ExtensionType]:
     return extensions
 
 
-def _parse_url(option: str, url: str | None) -> x509.UniformResourceIdentifier | None:
+def _parse_url(option: str, url: str | None, key_id: str) -> x509.UniformResourceIdentifier | None:
     """Return a URL option as a general name, or None if it is not set. Raise OptionError if it is invalid."""
     if not url:
         return None
     if not re.fullmatch(r"[a-z]+://[!-~]+", url):
         raise OptionError(f"{option}: not an ASCII URL, such as http://pki.example.com/ca.crl")
-    return x509.UniformResourceIdentifier(url)
+    return x509.UniformResourceIdentifier(url.replace(KEY_ID_PLACEHOLDER, key_id[:16]))
 
 
 def _list_forbidden_purposes(ca_purposes: x509.ExtendedKeyUsage | None, requested: Sequence[str]) -> list[str]:

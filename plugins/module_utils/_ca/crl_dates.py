@@ -20,7 +20,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import (
+    CaDates,
+    StartedRecords,
+)
 
 _OFFLINE_LEAD_TIME = datetime.timedelta(days=60)
 _HEAD_SIZE = 4096
@@ -68,6 +71,11 @@ def describe(ca: CertificateAuthority, records: Records) -> CaDates:
     except (KeyopsError, OSError, ValueError):
         return describe_without_crl(ca)
     return {**describe_without_crl(ca), "this_update": this_update, "next_update": next_update}
+
+
+def describe_new_records(ca: CertificateAuthority, records: Records) -> StartedRecords:
+    """Describe records that this task has created, so that the controller can check whether earlier ones are lost."""
+    return StartedRecords(path=records.path, dates=describe(ca, records))
 
 
 def describe_without_crl(ca: CertificateAuthority) -> CaDates:

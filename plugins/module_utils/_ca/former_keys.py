@@ -10,10 +10,15 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority, get_utc_time
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
+    KEY_ID_PLACEHOLDER,
+    CertificateAuthority,
+    get_utc_time,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import CRL_PEM, Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -51,23 +56,24 @@ class FormerKey:
         """Whether its own chain has expired, and with it all that it has issued."""
         return self.ca.not_after <= times.now()
 
+    @property
+    def is_file_missing(self) -> bool:
+        """Whether it was in a file that is gone. Only a login shows whether a key is still on its token."""
+        file = KeyLocation.parse(self.key).file
+        return file is not None and not os.path.lexists(file)
+
+    def has_due_crl(self, params: CaOptions) -> bool:
+        """Return whether it has signed CRLs, and the next one is due."""
+        if self.has_expired or not self.ca.may_sign_crls or not self.records.is_in_use():
+            return False
+        is_offline = params.get("offline", False)
+        return crl_dates.read_fresh_next_update(self.ca, self.records, params["crl_days"], is_offline) is None
+
     def is_needed(self) -> bool:
         """Return whether one of its certificates may be unexpired. Missing records prove nothing."""
         if self.has_expired:
             return False
-        return not self.records.is_in_use() or any(self.iterate_unexpired())
-
-    def iterate_unexpired(self) -> Iterator[x509.Certificate]:
-        """Yield its recorded certificates that have not expired. Raise StateError if one is damaged."""
-        for key_id, serial in self.records.list_issued():
-            path = os.path.join(self.records.path, "issued", f"{key_id}-{serial}.pem")
-            try:
-                der = pem.read_contents(safe_files.read_file(path), pem.CERTIFICATE)[0]
-                certificate = x509_loading.load_certificate(der)
-            except FormatError as error:
-                raise StateError(f"{path} is damaged ({error}): restore it from a backup") from error
-            if times.now() <= get_utc_time(certificate, "not_valid_after"):
-                yield certificate
+        return not self.records.is_in_use() or any(iterate_unexpired(self.records))
 
 
 @dataclass(frozen=True)
@@ -131,3 +137,33 @@ def read_crls(params: CaOptions, current: CertificateAuthority, warnings: list[s
             chain = b"".join(certificate.public_bytes(Encoding.PEM) for certificate in ca.chain)
             crls.append(KeyCrl(ca.key_id, chain.decode(), crl.public_bytes(Encoding.PEM).decode(), ca is not current))
     return crls
+
+
+def iterate_unexpired(records: Records, key_ids: Collection[str] | None = None) -> Iterator[x509.Certificate]:
+    """Yield the unexpired recorded certificates of all keys or of these. Raise StateError if one is damaged."""
+    for key_id, serial in records.list_issued():
+        if key_ids is not None and key_id not in key_ids:
+            continue
+        path = os.path.join(records.path, "issued", f"{key_id}-{serial}.pem")
+        try:
+            der = pem.read_contents(safe_files.read_file(path), pem.CERTIFICATE)[0]
+            certificate = x509_loading.load_certificate(der)
+        except FormatError as error:
+            raise StateError(f"{path} is damaged ({error}): restore it from a backup") from error
+        if times.now() <= get_utc_time(certificate, "not_valid_after"):
+            yield certificate
+
+
+def warn_of_shared_url(former: FormerKey, crl_url: str | None) -> list[str]:
+    """Return a warning if new certificates would name the URL at which clients expect a former key's CRL."""
+    if not crl_url or KEY_ID_PLACEHOLDER in crl_url or former.is_file_missing:
+        return []
+    point = x509.DistributionPoint([x509.UniformResourceIdentifier(crl_url)], None, None, None)
+    for certificate in iterate_unexpired(former.records):
+        if any(extension.value == x509.CRLDistributionPoints([point]) for extension in certificate.extensions):
+            return [
+                f"crl_url: certificates of the CA's former key {former.ca.key_id[:16]}... name {crl_url} too, but a "
+                f"URL serves the CRL of only one key. Put {KEY_ID_PLACEHOLDER} into crl_url, renew the new key's "
+                f"certificates, and keep publishing {former.records.path}/crl.der at the old URL"
+            ]
+    return []

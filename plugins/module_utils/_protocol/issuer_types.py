@@ -55,7 +55,7 @@ class IssuedRow(_OptionalIssued):
 class _RecordedRevocation(TypedDict, total=False):
     #: Whether the CA has recorded the revocation. Present only if it withholds its CRL.
     recorded: bool
-    #: The path of the CRL that lists the certificate, on the CA's machine. Only merged rows have it.
+    #: The path of the CRL that lists the certificate, on the CA's machine. Merged rows and a former key's have it.
     crl: str
 
 

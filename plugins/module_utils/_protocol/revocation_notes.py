@@ -9,9 +9,16 @@ from typing import TypedDict
 
 #: The relay from a CA that must compare its records and has done nothing yet. The controller then sends the notes.
 NOTES_NEEDED = "notes needed"
+#: The same from a CA that is about to use a former key. The controller then sends the notes and the bans.
+BANS_NEEDED = "bans needed"
 
 
-class Notes(TypedDict):
+class _Bans(TypedDict, total=False):
+    #: The IDs of all banned keys.
+    banned: list[str]
+
+
+class Notes(_Bans):
     """The relay to a CA. A task without a vault sends none."""
 
     #: The unexpired PEM certificates, of any CA, that the vault notes as revoked; None if they are not read yet.

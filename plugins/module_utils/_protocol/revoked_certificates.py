@@ -54,5 +54,14 @@ class ReportedCopy(TypedDict):
 
 #: Returns only ``ca_copy``, for an offline CA whose key is absent.
 COPY: Step[None, str, RevocationRow] = Step("copy")
-#: The relay from the host is ``NOTES_NEEDED``, or the error class to report if a row has failed.
+
+
+class StartedRecords(TypedDict):
+    """An item of the host's extra result ``started_records``: a key of the CA had no records before this task."""
+
+    path: str
+    dates: CaDates
+
+
+#: The relay from the host is ``NOTES_NEEDED``, ``BANS_NEEDED``, or the error class to report if a row has failed.
 REVOKE: Step[Notes | None, str, RevocationRow] = Step(None)

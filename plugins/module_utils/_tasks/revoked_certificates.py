@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update im
     has_new_notes,
     require_notes,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import former_ca_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
     FormatError,
@@ -72,7 +73,8 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     if task.step == protocol.COPY.name:
         return _copy_ca(task.params)
     try:
-        return _process_certificates(task)
+        certificates = read_certificates(task.params["certificates"])
+        return former_ca_keys.run_with_each_key(task, certificates, _process_certificates)
     except NotesNeeded:
         return FlowResult(False, [], relay=NOTES_NEEDED)
 
@@ -86,7 +88,7 @@ def _copy_ca(params: protocol.Options) -> FlowResult[str, RevocationRow]:
 
 
 def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
-    """Do the module's work, or raise NotesNeeded before anything is recorded."""
+    """Do the module's work with one key of the CA, or raise NotesNeeded before anything is recorded."""
     certificates = read_certificates(task.params["certificates"])
     ca = CertificateAuthority(safe_files.read_file(task.params["certificate"], follow_links=True))
     rows = {}
@@ -108,9 +110,13 @@ def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, R
     changed = False
     error_class = IssuerRefused.__name__
     warnings: list[str] = []
+    records = Records(task.params["records"], task.params["certificate"], ca.key_id)
+    has_new_records = False
     if revocable or (not certificates and _needs_crl(task, ca)):
         try:
+            had_records = records.is_in_use()
             changed, newly_listed, extra = _revoke(task, ca, list(revocable.values()), warnings)
+            has_new_records = not had_records
             new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
             for der, certificate in revocable.items():
                 rows[der] = build_row(der, "revoked", changed=certificate.serial_number in new_serials)
@@ -132,7 +138,9 @@ def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, R
     days = task.params.get("days")
     if days is not None:
         warnings += ca.list_expiry_warnings(days, times.now())
-        records = Records(task.params["records"], task.params["certificate"], ca.key_id)
+    if has_new_records:
+        extra = {**extra, "started_records": [crl_dates.describe_new_records(ca, records)]}
+    if days is not None or changed:
         extra = {**extra, "ca_dates": crl_dates.describe(ca, records)}
     if days is not None or task.params.get("offline"):
         extra = {**extra, "ca_copy": ca_copy.build(task.params, ca, warnings)}

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
     ca_copy,
     ca_settings,
     crl_dates,
+    former_keys,
     revocation_index,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
@@ -37,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update im
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     IssuerRefused,
+    KeyopsError,
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
@@ -64,6 +66,9 @@ class _Revocations:
         self._records = records
         self._update: CrlUpdate | None = None
         self.warnings: list[str] = []
+        self._former_compromise_times: dict[str, str] = {}
+        for former in former_keys.find(task.params, ca, self.warnings):
+            self._read_former_records(former, task.params["crl_url"])
         if _has_fresh_crl(ca, records, task.params) and revocation_index.is_current(records):
             return
         self._update = CrlUpdate(ca, records, task.params)
@@ -76,8 +81,19 @@ class _Revocations:
             self.warnings.append(self._update.refusal)
         self._compromise_times = revocation_index.collect_compromise_times(self._update.revocations.values())
 
+    def _read_former_records(self, former: former_keys.FormerKey, crl_url: str | None) -> None:
+        """Learn which keys a former key has revoked as compromised. Its damaged records must not stop the CA."""
+        try:
+            revocations = former.records.read_revocations().values()
+            self._former_compromise_times.update(revocation_index.collect_compromise_times(revocations))
+            self.warnings += former_keys.warn_of_shared_url(former, crl_url)
+        except KeyopsError as error:
+            self.warnings.append(f"The records of a former key of the CA were not read: {error}")
+
     def find_compromise_time(self, key_id: str) -> str | None:
         """Return when a key was revoked as compromised, or None if it was not."""
+        if key_id in self._former_compromise_times:
+            return self._former_compromise_times[key_id]
         if self._update is None:
             return revocation_index.find_compromise_time(self._records, key_id)
         return self._compromise_times.get(key_id)
@@ -148,8 +164,10 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     extra: dict[str, object] = {}
     if params.get("offline"):
         extra["ca_copy"] = ca_copy.build(params, ca, warnings)
+
     if creation_warnings:
         extra["new_records"] = protocol.NewRecords(key_id=ca.key_id, warnings=creation_warnings)
+        extra["started_records"] = [crl_dates.describe_new_records(ca, records)]
     return FlowResult(bool(builders) or has_new_crl, rows, warnings=warnings + revocations.warnings, extra=extra)
 
 
@@ -157,7 +175,7 @@ def _prepare_certificates(
     ca: CertificateAuthority, params: protocol.Options, revocations: _Revocations
 ) -> tuple[dict[int, x509.CertificateBuilder], dict[int, str]]:
     """Validate the CSRs. Return the certificates to sign and the refusal messages, both by the CSR's index."""
-    url_extensions = build_url_extensions(params)
+    url_extensions = build_url_extensions(params, ca.key_id)
     possession_verified = params.get("possession_verified", False)
     builders = {}
     errors = {}

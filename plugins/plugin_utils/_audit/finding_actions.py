@@ -68,6 +68,8 @@ PARTS = {
     kinds.KEY_RETURNED: (Part("rotate it again by its key ID", "run", _ROTATE),),
     kinds.CERTIFICATE_REVOKED: (_RETRY,),
     kinds.CHANGE_ROLLED_BACK: (_RETRY,),
+    kinds.CRL_EXPIRED: (_RETRY,),
+    kinds.CRL_EXPIRING: (_RETRY,),
     kinds.DISK_KEY_STALE: (_ENROL,),
     kinds.VOLUME_UNPROTECTED: (_ENROL,),
 }

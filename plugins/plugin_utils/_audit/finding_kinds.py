@@ -484,6 +484,23 @@ KEY_THROUGH_MEMORY = Kind(
         "Otherwise accept this finding."
     ),
 )
+CRL_EXPIRED = Kind(
+    id="KL053",
+    slug="crl-expired",
+    severity="high",
+    title="Expired CRL of a CA whose certificates are in use",
+    remedy=(
+        "Run the playbook rotate while the CA's key is available, and publish the new CRL. If no client checks it, "
+        "accept this finding."
+    ),
+)
+CRL_EXPIRING = Kind(
+    id="KL054",
+    slug="crl-expiring",
+    severity="medium",
+    title="CRL that expires soon",
+    remedy="Run the playbook rotate while the CA's key is available, and publish the new CRL.",
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))

@@ -9,10 +9,14 @@ The items that a rotation skips without failing are exempt: absent ones, and tho
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import CaRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
@@ -28,7 +32,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     revoked_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Half of the time that an offline CA has for its next CRL.
+_OFFLINE_CRL_NOTICE = datetime.timedelta(days=30)
 
 
 def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: ObservedVault) -> ObservedVault:
@@ -40,6 +48,7 @@ def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: Observe
     try:
         revoked = certificate_standing.find_revoked(vault, leaves)
         recorded = observed_keys.read_all(vault, {key.host for key in keys})
+        cas = certificate_states.read_cas(vault, recorded)
     except VaultForbidden as error:
         detail = f"revocations and rollbacks were not checked: {error}"
         return replace(observed, findings=(*observed.findings, Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail)))
@@ -52,10 +61,31 @@ def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: Observe
     skipped = _find_skipped(vault, [key for key in keys if key.key_id in observed.departed]) - reassigned
     return replace(
         observed,
+        findings=(*observed.findings, *_find_expiring_crls(cas)),
         revoked=revoked,
         rolled_back=frozenset(rolled_back),
         skipped=skipped,
     )
+
+
+def _find_expiring_crls(cas: Iterable[CaRow]) -> Iterator[Finding]:
+    """Yield a finding for each CRL that the status shows as expired or overdue."""
+    for ca in cas:
+        if ca["mount"]:  # a PKI engine renews its CRL without a run, so the recorded dates prove nothing
+            continue
+        name = escape_controls(ca["name"])
+        end = ca["crl_expires"] or ""
+        if ca["crl_state"] == "expired":
+            yield Finding(finding_kinds.CRL_EXPIRED, location=name, detail=f"its CRL expired on {end}", subject=end)
+        elif ca["crl_state"] == "overdue" or _is_ceremony_overdue(ca):
+            yield Finding(finding_kinds.CRL_EXPIRING, location=name, detail=f"its CRL expires on {end}", subject=end)
+
+
+def _is_ceremony_overdue(ca: CaRow) -> bool:
+    """Return whether an offline CA is needed, and its CRL is about to expire."""
+    if not ca["needed_from"] or not ca["crl_expires"]:
+        return False
+    return max(times.parse(ca["needed_from"]), times.parse(ca["crl_expires"]) - _OFFLINE_CRL_NOTICE) <= times.now()
 
 
 def _find_skipped(vault: Vault, departed_keys: Iterable[ObservedKey]) -> frozenset[tuple[str, str]]:

@@ -3,21 +3,27 @@
 
 """Give a CA the vault's notes of revocations, which are read only if the CA asks for them.
 
-The CA decides what follows from them (module_utils/_ca/crl_update.py). It receives only certificates.
+The CA decides what follows from them (module_utils/_ca/crl_update.py). It receives only certificates and key IDs.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import NOTES_NEEDED, Notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import (
+    BANS_NEEDED,
+    NOTES_NEEDED,
+    Notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import lost_records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, observed_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
@@ -39,14 +45,14 @@ def call_ca(
     """Call a CA, and again with the notes if the ``relay`` of its outcome asks for them. Return the last outcome.
 
     Without a ``digest`` from ``compute_digest``, the CA asks only if a CRL is due. An empty one means that the vault
-    has no notes, so that one call is enough.
+    has no notes, so that one call is enough, unless the CA needs a former key.
     """
     if vault is None:
         return call(None)
-    if digest == "" and not isinstance(vault, EmptyVault):
-        return call(Notes(certificates=[], digest=""))
-    outcome = call(Notes(certificates=None, digest=digest or ""))
-    if getattr(outcome, "relay", None) != NOTES_NEEDED:  # a failure has no relay
+    has_no_notes = digest == "" and not isinstance(vault, EmptyVault)
+    outcome = call(Notes(certificates=[] if has_no_notes else None, digest=digest or ""))
+    relay = getattr(outcome, "relay", None)  # a failure has none
+    if relay not in (NOTES_NEEDED, BANS_NEEDED):
         return outcome
 
     if isinstance(vault, EmptyVault) and not check_mode:
@@ -58,7 +64,25 @@ def call_ca(
     for der in key_notes.read_revoked_certificates(vault):
         if _is_unexpired(der):
             certificates.append(pem.write("CERTIFICATE", der).decode())
-    return call(Notes(certificates=certificates, digest=digest or ""))
+    notes = Notes(certificates=certificates, digest=digest or "")
+    if relay == NOTES_NEEDED:
+        outcome = call(notes)
+        if getattr(outcome, "relay", None) != BANS_NEEDED:  # a former key's CRL may have become due meanwhile
+            return outcome
+    return call({**notes, "banned": sorted(standing.list_banned(vault))})
+
+
+def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool) -> list[str]:
+    """Move what a revocation's result has about the CA's records and dates to the vault, and return warnings."""
+    warnings = lost_records.check(vault, result.pop("started_records", None), check_mode)
+    all_dates = [result.pop("ca_dates", None)]
+    former_dates = result.pop("former_dates", None)
+    if isinstance(former_dates, list):
+        all_dates += former_dates
+    if not check_mode:
+        for dates in all_dates:
+            warnings += observed_cas.record(vault, dates)
+    return warnings
 
 
 def _is_unexpired(der: bytes) -> bool:

@@ -117,7 +117,7 @@ def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
             if digest in reported:
                 row = cast(RevocationRow, dict(reported[digest]))
             if row["state"] == "revoked" and result.get("crl"):
-                row["crl"] = str(result["crl"])
+                row.setdefault("crl", str(result["crl"]))
             earlier = merged.get(digest, row)
             merged[digest] = max(earlier, row, key=_rank)  # on a tie, the earlier row wins
     return list(merged.values())

@@ -91,6 +91,14 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
     return CertificateReport(rows, _summarize(rows, _describe_cas(vault, in_use, now), unrecorded))
 
 
+def read_cas(vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> list[CaRow]:
+    """Describe the issuers of these recorded keys' certificates."""
+    certificates = []
+    for keys in keys_by_host.values():
+        certificates += [observed.certificate for observed in keys.values() if observed.certificate]
+    return _describe_cas(vault, certificates, times.now())
+
+
 class _NotedStates:
     """What the vault notes about the recorded keys and their hosts, apart from dates."""
 

@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import lost_records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
@@ -106,7 +107,7 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
 
     revoked = _record_revocations(task, survey, key_ids, copies)  # 4
     remaining_steps = _list_remaining_steps(task, survey, key_ids, unknown, copies)
-    remaining_steps += revoked.list_remaining_steps()
+    remaining_steps += revoked.list_remaining_steps() + lost_records.list_remaining_steps()
     disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
     if params["found"] is not None:
         remaining_steps += disks.steps
@@ -167,7 +168,7 @@ def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Se
         task.vault, task.log, departures.normalize(owner), task.params, task.check_mode, task.inventory
     )
     outcome = departure.cancel() if task.params["returned"] else departure.record(owned, task.hosts)
-    remaining_steps = outcome.revoked.list_remaining_steps()
+    remaining_steps = outcome.revoked.list_remaining_steps() + lost_records.list_remaining_steps()
     return {
         "changed": outcome.changed,
         "key_ids": [],

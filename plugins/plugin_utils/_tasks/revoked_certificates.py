@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, revocation_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas, reported_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -50,6 +50,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     for row in reply.results:
         if row["state"] == "failed":
             row["problem"] = absent_cas.add_remedy(row["problem"] or "", reply.relay, task.params)
+
+    warnings += revocation_notes.record_reply(task.vault, result, task.check_mode)
     problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]
     if problems:
         distinct_problems = dict.fromkeys(problems)
@@ -60,9 +62,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         task.show(
             absent_cas.describe_need(absent_cas.parse_copy(task.host, task.params, reported_copy), task.inventory)
         )
-    dates = result.pop("ca_dates", None)
-    if not task.check_mode:
-        warnings += observed_cas.record(task.vault, dates)
+
     return add_warnings(result, warnings)
 
 

@@ -73,6 +73,8 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
         "KL050",
         "KL051",
         "KL052",
+        "KL053",
+        "KL054",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []

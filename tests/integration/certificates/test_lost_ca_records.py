@@ -6,11 +6,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import re
 import shutil
 import ssl
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from faults.outside import key_id
@@ -22,6 +24,7 @@ from rotation.renewing import Roles
 from ansible_collections.keyops.lifecycle.plugins.filter.merged_revocations import merged_revocations
 from ansible_collections.keyops.lifecycle.plugins.filter.revocation_offers import revocation_offers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -60,7 +63,11 @@ class Site:
         return self.controller.run("revoked_certificates", **self.settings, **options)
 
     def compromise(self, name):
-        """Do what the playbook does when no host uses the key, and return the report."""
+        """Do what the playbook does when no host uses the key, in a run of its own, and return the report."""
+        with contextlib.closing(run_logins.RunMemory()) as memory, mock.patch.object(run_logins, "_run", memory):
+            return self._ban_and_revoke(name)
+
+    def _ban_and_revoke(self, name):
         options = {"key_ids": [key_id(Path(self.item(name)["key"]))], "reason": "a test", "recovery_groups": []}
         plan = self.controller.run("key_compromise", **options)
         offer = {"certificates": plan["to_revoke"] + plan["to_confirm"], "reason": "keyCompromise"}

@@ -188,12 +188,9 @@ def test_a_new_certificate_or_chain_cures_a_revoked_chain_and_keeps_a_pinned_key
     assert not site.succeed("rotate").changed
 
 
-def test_the_status_says_how_the_dates_of_new_cas_are_recorded(tmp_path):
+def test_the_status_has_the_dates_of_new_cas(tmp_path):
     site = TwoTiers(tmp_path)
     hint = "for your own CA, rotate the hosts that it has certified"
-    assert site.play("status").screen.count(hint) == 2
-
-    site.succeed("rotate")
 
     screen = site.play("status").screen
     assert hint not in screen and screen.count("CRL expires") == 2

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import resource
 from collections.abc import Mapping, Sequence
-from typing import Any
+from dataclasses import replace
+from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates, former_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
     CertificateAuthority,
 )
@@ -67,7 +68,7 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
         raise type(error)(f"the CRL of a CA cannot be renewed: {error}. Correct issuer.authority") from error
 
     try:
-        if not _needs_attention(params, ca, context):
+        if not _needs_attention(params, ca, context) and not _has_former_key_to_attend(params, ca, context):
             return None
         has_records = Records(params["records"], params["certificate"], ca.key_id).exists()
         create_crl = has_records and bool(params["crl_url"])
@@ -76,7 +77,20 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
         raise authority_checks.explain_error(error, params, "cannot renew its CRL") from error
     context.warnings.extend(outcome.warnings)
     # Another process may have signed it while this one waited for the lock.
-    return str(outcome.extra["crl"]) if outcome.changed else None
+    if not outcome.changed:
+        return None
+    return str(outcome.extra.get("crl") or cast("list[str]", outcome.extra["former_crls"])[0])
+
+
+def _has_former_key_to_attend(params: Options, ca: CertificateAuthority, context: CrlContext) -> bool:
+    """Return whether a former key of the CA owes a CRL, or can be removed."""
+    for former in former_keys.find(params, ca, context.warnings):
+        try:
+            if former.has_due_crl(params) if former.is_needed() else not former.is_file_missing:
+                return True
+        except KeyopsError:  # the attempt reports it
+            return True
+    return False
 
 
 def _needs_attention(params: Options, ca: CertificateAuthority, context: CrlContext) -> bool:
@@ -134,7 +148,7 @@ def _run_revocation(
         days=None,
     )
     try:
-        return revocation_notes.call_ca(
+        outcome = revocation_notes.call_ca(
             lambda notes: revoked_certificates.run(HostTask(options, context.check_mode, relay=notes)),
             context.vault,
             context.check_mode,
@@ -143,3 +157,6 @@ def _run_revocation(
         )
     except OSError as error:
         raise safe_directories.explain_error(error, "the CA's records") from error
+    extra = dict(outcome.extra)
+    context.warnings.extend(revocation_notes.record_reply(context.vault, extra, context.check_mode))
+    return replace(outcome, extra=extra)

@@ -1,0 +1,213 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Have a CA's former keys revoke their own certificates and renew their CRLs, like the current key.
+
+1. Before anything is written, the vault's bans are requested if a former key has work. A banned key signs nothing.
+2. A stolen key's recorded certificates are revoked under all keys of the CA.
+3. A former key that cannot renew its CRL only causes a warning, so that it never stops the current one.
+
+A key signs its CRL until it is removed or its own certificate expires: it may have issued more than it has recorded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_copy, crl_dates, former_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update import has_new_notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.former_keys import FormerKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    KeyNotFound,
+    KeyopsError,
+    WrongPin,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import BANS_NEEDED
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+
+try:
+    from cryptography.hazmat.primitives.serialization import Encoding
+except ImportError as error:
+    record_missing_library(error)
+
+_Task = HostTask[protocol.Options]
+_Outcome = FlowResult[str, RevocationRow]
+
+
+def run_with_each_key(task: _Task, certificates: Sequence[bytes], run: Callable[[_Task], _Outcome]) -> _Outcome:
+    """Call ``run`` for the CA's current key and its former ones, and merge the outcomes. ``certificates`` has DER."""
+    ca = CertificateAuthority(safe_files.read_file(task.params["certificate"], follow_links=True))
+    warnings: list[str] = []
+    formers = former_keys.find(task.params, ca, warnings)
+    if not formers:
+        outcome = run(task)
+        return replace(outcome, warnings=[*outcome.warnings, *warnings])
+
+    usable = [former for former in formers if not former.has_expired]
+    cas = [ca, *(former.ca for former in usable)]
+    offered = [*certificates, *_list_related(task.params, cas, certificates, warnings)]  # 2
+    busy = [former for former in usable if _has_work(task, former, offered)]
+    notes = task.read_relay(protocol.REVOKE)
+    if busy and notes is not None and "banned" not in notes:  # 1
+        return FlowResult(False, [], relay=BANS_NEEDED)
+    banned = notes.get("banned", []) if notes else []
+
+    params = task.params.copy()
+    params["certificates"] = [pem.write("CERTIFICATE", der).decode() for der in offered]
+    merger = _Merger(replace(task, params=params), offered, run)
+    for former in formers:
+        if former.ca.key_id in banned:
+            merger.skip(former, "is banned")
+        else:
+            merger.add(former, former in busy)
+    outcome = merger.finish(len(certificates), warnings)
+    if outcome.changed and "ca_copy" in outcome.extra:  # it was built before the former keys signed
+        return replace(outcome, extra={**outcome.extra, "ca_copy": ca_copy.build(task.params, ca, [])})
+    return outcome
+
+
+def _has_signed(ca: CertificateAuthority, der: bytes) -> bool:
+    try:
+        return ca.has_signed(x509_loading.load_certificate(der))
+    except FormatError:  # its row reports that
+        return False
+
+
+def _list_related(
+    params: protocol.Options, cas: Sequence[CertificateAuthority], certificates: Sequence[bytes], warnings: list[str]
+) -> list[bytes]:
+    """Return the other recorded certificates of the keys that are revoked as compromised."""
+    own = [der for der in certificates if any(_has_signed(ca, der) for ca in cas)]
+    if not own or params["reason"] != KEY_COMPROMISE:
+        return []
+    key_ids = {identity.key_id_of_certificate(der) for der in own}
+    related = []
+    for ca in cas:
+        records = Records(params["records"], params["certificate"], ca.key_id)
+        try:
+            for certificate in former_keys.iterate_unexpired(records, key_ids):
+                related.append(certificate.public_bytes(Encoding.DER))
+        except KeyopsError as error:
+            warnings.append(f"Another certificate of a stolen key may not be revoked: {error}")
+    return [der for der in related if der not in certificates]
+
+
+def _has_work(task: _Task, former: FormerKey, certificates: Sequence[bytes]) -> bool:
+    """Return whether a former key must revoke one of the certificates or, without any, examine its CRL."""
+    if certificates:
+        return any(_has_signed(former.ca, der) for der in certificates)
+    try:
+        if former.is_file_missing and not former.is_needed():
+            return False
+        if former.has_due_crl(task.params):
+            return True
+        return has_new_notes(former.records, task.read_relay(protocol.REVOKE))
+    except KeyopsError:  # the attempt reports it
+        return True
+
+
+class _Merger:
+    """The outcome for the current key, to which those for the former keys are added."""
+
+    def __init__(self, task: _Task, certificates: Sequence[bytes], run: Callable[[_Task], _Outcome]) -> None:
+        current = run(task)
+        self._task = task
+        self._certificates = certificates
+        self._run = run
+        self._changed = current.changed
+        self._rows = list(current.results)
+        self._error_class = current.relay
+        self._warnings = list(current.warnings)
+        self._extra: dict[str, Any] = {**current.extra, "former_crls": [], "former_dates": []}
+
+    def add(self, former: FormerKey, has_work: bool) -> None:
+        """Use a former key if it has work, and report its CRL and whether it can be removed."""
+        if self._error_class == WrongPin.__name__:  # further attempts could lock the token
+            self.skip(former, "was not tried with a wrong PIN")
+            return
+        try:
+            self._use(former, has_work)
+        except KeyopsError as error:  # 3
+            if isinstance(error, WrongPin):
+                self._error_class = WrongPin.__name__
+            self._warnings.append(f"{_describe(former)} cannot renew its CRL: {error}")
+
+        dates = crl_dates.describe(former.ca, former.records)
+        if dates["next_update"] and not former.has_expired:
+            self._extra["former_crls"].append(f"{former.records.path}/{CRL_PEM}")
+            self._extra["former_dates"].append(dates)
+
+    def skip(self, former: FormerKey, cause: str) -> None:
+        """State in the rows of a former key's certificates why it does not revoke them."""
+        for row, der in zip(self._rows, self._certificates):
+            if _has_signed(former.ca, der):
+                row["problem"] = f"{_describe(former)} {cause}"
+
+    def finish(self, count: int, warnings: list[str]) -> _Outcome:
+        """Return the outcome, with the rows of the ``count`` certificates that the caller has named."""
+        for row in self._rows[count:]:
+            if row["state"] != "revoked":
+                self._warnings.append(f"Another certificate of a stolen key is not revoked: {row['problem']}")
+        all_warnings = self._warnings + warnings
+        rows = self._rows[:count]
+        return FlowResult(self._changed, rows, relay=self._error_class, warnings=all_warnings, extra=self._extra)
+
+    def _use(self, former: FormerKey, has_work: bool) -> None:
+        params = self._task.params.copy()
+        params.update({"key": former.key, "certificate": former.certificate, "create_crl": False, "days": None})
+        try:
+            if has_work:
+                self._merge(former, self._run(replace(self._task, params=params)))
+            if not self._certificates and not former.is_file_missing and not former.is_needed():
+                self._announce_removal(former, params)
+        except KeyNotFound:
+            if former.is_needed():
+                self._warnings.append(
+                    f"{_describe(former)} is missing, so its CRL is not renewed. Restore it and run rotate; "
+                    "or replace its "
+                    f"certificates, and remove {former.certificate}"
+                )
+
+    def _announce_removal(self, former: FormerKey, params: protocol.Options) -> None:
+        """Report that a key can be removed, or raise KeyNotFound if it is no longer on its token."""
+        if KeyLocation.parse(former.key).file is None:
+            with personal_keys.open_keys(params, ["key"]):
+                pass
+        self._warnings.append(
+            f"{_describe(former)} can be removed, because its last recorded certificate has expired: give it an item "
+            "of its own with state: absent, and run provision"
+        )
+
+    def _merge(self, former: FormerKey, outcome: _Outcome) -> None:
+        if outcome.relay == KeyNotFound.__name__ and not self._task.params.get("offline"):
+            self.skip(former, "is missing")
+            return
+        self._changed = self._changed or outcome.changed
+        self._warnings += outcome.warnings
+        for index, row in enumerate(outcome.results):
+            if row["state"] == "revoked":
+                self._rows[index] = {**row, "crl": str(outcome.extra["crl"])}
+            elif row["state"] == "failed":
+                self._rows[index] = {**row, "problem": f"{_describe(former)}: {row['problem']}"}
+                self._error_class = outcome.relay
+        for name in ("serials", "started_records"):
+            if outcome.extra.get(name):
+                self._extra[name] = self._extra.get(name, []) + outcome.extra[name]
+
+
+def _describe(former: FormerKey) -> str:
+    return f"the CA's former key {_masking.quote_location(former.key)}"

@@ -1,0 +1,53 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Notice that a CA has had to start its records anew, so that the report of a compromise can fail for it.
+
+The vault gets the dates of a CA's first CRL. So if it has any, new records are not those of a first use.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_TOPIC = "lost CA records"
+
+
+def check(vault: Vault | None, reported: object, check_mode: bool) -> list[str]:
+    """Compare a CA's result ``started_records`` with the vault, before its dates are recorded. Return warnings."""
+    if vault is None or not isinstance(reported, list):
+        return []
+    warnings = []
+    for started in reported:
+        with explain_malformed_reply("its CA's records"):
+            canonical.check_fields(started, {"path": str, "dates": dict}, "started_records")
+        try:
+            known = observed_cas.read_all(vault, [str(started["dates"].get("id"))])
+        except VaultError as error:
+            warnings.append(f"It is unknown whether a CA has lost its records: {error}")
+            continue
+        if any(dates["next_update"] for dates in known.values()):
+            run_notes.add(_TOPIC, escape_controls(started["path"]))
+        if not check_mode:
+            warnings += observed_cas.record(vault, started["dates"])
+    return warnings
+
+
+def list_remaining_steps() -> list[str]:
+    """Return a step for each CA whose records this run has found missing."""
+    steps = []
+    for path in sorted(run_notes.read(_TOPIC)):
+        remedy = offer("Then, or if no copy is left, run this again.", "repeat")
+        steps.append(
+            f"The vault shows that a CA had records, but they were missing from {path}, so its new CRL may lack "
+            "revocations. Copy them back from a backup; in AWX or CI, set the CA's option records to a persistent "
+            f"directory. {remedy}"
+        )
+    return steps

@@ -1,0 +1,172 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A CA's former key keeps revoking, lost records fail a compromise, and the audit reports an expiring CRL."""
+
+import datetime
+import shutil
+from pathlib import Path
+
+import pytest
+from hsm.token_site import TokenSite
+from issuers import authorities
+from issuers.authorities import verify_with_openssl
+from issuers.new_fleet import NewFleet, build_issuer
+from key_files.post_quantum_files import compute_key_id, openssl
+from plays import story
+from simulation.player.runs import Run
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+
+pytestmark = pytest.mark.system
+
+
+class Site:
+    """A root on ca1, and a service's key on web1."""
+
+    def __init__(self, directory, ca_host):
+        self.scene = story.Scene(directory)
+        (directory / "fleet").mkdir()
+        self.fleet = NewFleet(directory / "fleet", "ca1", "web1")
+        self.root = self.fleet.declare("ca1", "root", "ca", "self_signed")
+        issuer = build_issuer(self.root, ca_host, days=90, crl_url="http://pki.example.com/ca.crl")
+        self.leaf = self.fleet.declare("web1", "www", "tls_server", issuer, reuse_key=True)
+        for name, variables in self.fleet.hosts.items():
+            variables["keyops_audit_paths"] = [str(self.fleet.directory / name)]
+        self.succeed("provision")
+        self.first_id = compute_key_id(Path(self.root["key"]).read_bytes())
+        self.first_root = Path(shutil.copy(self.root["certificate"], directory))
+        self.first_leaf = Path(shutil.copy(self.leaf["certificate"], directory))
+        self.first_crl = self.fleet.directory / "ca1" / "ca-records" / self.first_id[:16] / "crl.pem"
+        self.theft = {"keyops_compromised_certificate": str(self.first_leaf), "keyops_reason": "stolen"}
+
+    def play(self, playbook, limit=None, **variables):
+        return self.fleet.play(
+            Run(playbook, variables, limit),
+            keyops_vault={"backend": "sqlite", "path": str(self.scene.vault_path)},
+            keyops_recovery_groups=self.scene.groups(),
+            keyops_audit_crypttab="",
+            keyops_audit_weak_keys="off",
+        )
+
+    def succeed(self, playbook, limit=None, **variables):
+        outcome = self.play(playbook, limit, **variables)
+        assert outcome.succeeded, outcome.message
+        return outcome
+
+    def replace_ca_key(self):
+        self.succeed("rotate", "ca1", keyops_rotate_key_ids=[self.first_id])
+
+    def recertify(self):
+        Path(self.leaf["certificate"]).unlink()
+        return self.succeed("provision")
+
+    def revoke(self, path, check_mode=False):
+        options = {**build_issuer(self.root)["authority"], "certificates": [Path(path).read_text()]}
+        return self.scene.machine("controller").run(
+            "revoked_certificates", check_mode, reason="keyCompromise", **options
+        )
+
+    def is_first_leaf_revoked(self):
+        options = ("-crl_check", "-CRLfile", str(self.first_crl))
+        return "certificate revoked" in verify_with_openssl(self.first_root, self.first_leaf.read_text(), *options)
+
+
+@pytest.fixture(name="site", params=["ca1", pytest.param(None, marks=pytest.mark.full)])
+def _site(request, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    return Site(tmp_path, request.param)
+
+
+def pass_time(monkeypatch, days):
+    later = times.now() + datetime.timedelta(days=days)
+    monkeypatch.setattr(times, "now", lambda: later)
+
+
+def test_compromise_revokes_with_the_former_key(site):
+    site.replace_ca_key()
+    assert str(site.first_crl) in site.succeed("compromise", **site.theft).screen
+    assert site.is_first_leaf_revoked()
+
+
+def test_a_stolen_key_is_revoked_under_each_key_of_the_ca(site):
+    site.replace_ca_key()
+    site.recertify()
+    result = site.revoke(site.leaf["certificate"])
+    assert len(result["results"]) == 1 and result["former_crls"] == [str(site.first_crl)]
+    assert site.is_first_leaf_revoked()
+
+
+def test_a_banned_former_key_signs_nothing(site):
+    site.replace_ca_key()
+    site.play("compromise", keyops_compromised_keys=[site.first_id], keyops_reason="stolen")
+    (row,) = site.revoke(site.first_leaf)["results"]
+    assert row["state"] == "unknown" and "is banned" in row["problem"]
+    assert not site.is_first_leaf_revoked()
+
+
+def test_the_former_key_signs_its_crl_until_it_can_be_removed(site, monkeypatch):
+    site.replace_ca_key()
+    before = site.first_crl.read_bytes()
+    pass_time(monkeypatch, 11)
+    assert "can be removed" not in site.succeed("rotate").output
+    assert site.first_crl.read_bytes() != before
+    assert not site.succeed("rotate").changed
+
+    pass_time(monkeypatch, 80)
+    assert "can be removed" in site.succeed("rotate").output
+    site.fleet.hosts["ca1"]["keyops_keys"].append(
+        {"key": f"{site.root['key']}.{site.first_id[:16]}", "state": "absent"}
+    )
+    site.succeed("provision")
+    pass_time(monkeypatch, 11)
+    assert "former key" not in site.succeed("rotate").output
+
+
+def test_each_key_needs_its_own_crl_url(site):
+    site.replace_ca_key()
+    assert "only one key" in site.recertify().output
+    site.leaf["issuer"]["authority"]["crl_url"] = "http://pki.example.com/{key_id}.crl"
+    assert "only one key" not in site.recertify().output
+    key_id = compute_key_id(Path(site.root["key"]).read_bytes())
+    assert f"/{key_id[:16]}.crl" in openssl("x509", "-text", "-in", site.leaf["certificate"]).decode()
+
+
+def test_compromise_replaces_and_then_fails_for_lost_records(site):
+    stolen = Path(site.leaf["key"]).read_bytes()
+    shutil.rmtree(site.first_crl.parent)
+    outcome = site.play("compromise", **site.theft)
+    assert not outcome.succeeded and f"missing from {site.first_crl.parent}" in outcome.message
+    assert Path(site.leaf["key"]).read_bytes() != stolen and site.is_first_leaf_revoked()
+    site.succeed("compromise", **site.theft)
+
+
+def test_the_audit_reports_an_expiring_crl(site, monkeypatch):
+    pass_time(monkeypatch, 29)
+    assert "KL054" in site.play("audit").screen
+    pass_time(monkeypatch, 2)
+    assert "KL053" in site.play("audit").screen
+    site.succeed("rotate")
+    screen = site.play("audit").screen
+    assert "KL053" not in screen and "KL054" not in screen
+
+
+def test_a_former_key_on_a_token_revokes_until_it_is_removed(tmp_path):
+    bench = TokenSite(tmp_path)
+    old, new = (authorities.authority(tmp_path / name) for name in ("old", "new"))
+    issued = authorities.signed_by_openssl(old, authorities.create_csr(tmp_path, "www"))
+    suffix = compute_key_id(old.key.read_bytes())[:16]
+    shutil.copy(old.certificate, f"{new.certificate}.{suffix}")
+    public_key = tmp_path / "public.der"
+    public_key.write_bytes(openssl("pkey", "-in", str(old.key), "-pubout", "-outform", "DER"))
+    names = ("--label", f"ca.{suffix}", "--id", "77")
+    for path, kind in ((old.key, "privkey"), (public_key, "pubkey")):
+        bench.token.tool("--write-object", str(path), "--type", kind, "--usage-sign", *names)
+    options = {"key": bench.token.key("ca")["key"], "key_pin": bench.token.pin, "certificate": str(new.certificate)}
+
+    (row,) = bench.succeed("revoked_certificates", certificates=[issued], **options)["results"]
+    assert "certificate revoked" in verify_with_openssl(old.certificate, issued, "-crl_check", "-CRLfile", row["crl"])
+
+    bench.token.tool("--delete-object", "--type", "privkey", *names)
+    (row,) = bench.succeed("revoked_certificates", certificates=[issued], reason="keyCompromise", **options)["results"]
+    assert row["state"] == "unknown" and "is missing" in row["problem"]
