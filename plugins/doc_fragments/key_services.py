@@ -38,6 +38,14 @@ options:
       fullchain:
         description: Absolute path for a copy of the certificate followed by its chain.
         type: path
+      ca_file:
+        description: Absolute path for the trusted roots. Only the roles provision and rotate write it.
+        type: path
+        version_added: 1.3.0
+      crl_file:
+        description: Absolute path for the CRLs of the CAs under those roots, maintained like O(keys[].ca_file).
+        type: path
+        version_added: 1.3.0
       reload:
         description: Names of the services to reload. They are only returned in the results.
         type: list

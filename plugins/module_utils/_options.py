@@ -378,6 +378,8 @@ SERVED_KEYS: ArgumentSpec = {
             "leaf": {"type": "path"},
             "chain": {"type": "path"},
             "fullchain": {"type": "path"},
+            "ca_file": {"type": "path"},
+            "crl_file": {"type": "path"},
             "reload": {"type": "list", "elements": "str", "default": []},
             "restart": {"type": "list", "elements": "str", "default": []},
             "verify": {

@@ -34,6 +34,8 @@ class KeyItem(ExistingKeyItem):
     leaf: str | None
     chain: str | None
     fullchain: str | None
+    ca_file: str | None
+    crl_file: str | None
     reload: list[str]
     restart: list[str]
     verify: VerifyOption | None

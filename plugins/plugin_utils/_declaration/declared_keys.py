@@ -46,7 +46,7 @@ _MODULES: dict[str, ArgumentSpec] = {
 }
 MODULES = (*_MODULES, "key_certificate")
 #: An item with one of these options has a service to reload or a file to maintain.
-_SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "reload", "restart", "verify"}
+_SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "ca_file", "crl_file", "reload", "restart", "verify"}
 #: Options of the module csr that describe the key. In ``request``, they override the item's for the CSR alone.
 _KEY_OPTIONS_OF_CSR = ("key", "usage", "passphrase", "pin")
 #: The maximum number of items whose mistakes one message names.

@@ -282,6 +282,12 @@ class DeclaredKey(TypedDict, total=False):
             "services",
         ),
     ]
+    ca_file: Annotated[
+        str, Option("A file to maintain with the roots in `keyops_trusted_roots`.", ["key_services"], "services")
+    ]
+    crl_file: Annotated[
+        str, Option("A file to maintain with the CRLs of all CAs under those roots.", ["key_services"], "services")
+    ]
     rotation_dir: Annotated[
         str,
         Option(

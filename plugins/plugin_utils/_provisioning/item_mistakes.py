@@ -155,6 +155,8 @@ def _list_service_checks(item: key_services.KeyItem) -> Iterator[_Check]:
     copies = {"leaf": item["leaf"], "chain": item["chain"], "fullchain": item["fullchain"]}
     for option, path in copies.items():
         yield partial(_check_absolute, option, path)
+    yield partial(_check_absolute, "ca_file", item["ca_file"])
+    yield partial(_check_absolute, "crl_file", item["crl_file"])
     if item["verify"] is not None:
         yield partial(verify_option.check, item["verify"], bool(item["certificate"]))
 

@@ -20,11 +20,11 @@ argument_specs:
           - An item accepts C(key), C(purpose), C(names), C(usage), C(algorithm), C(request), C(issuer), C(certificate),
             C(reload), C(owner), C(group), C(mode), C(passphrase), C(format), C(state), C(regenerate), C(lost),
             C(destroy_unarchived), C(archive), C(key_owner), C(accept_declared_usage), C(certificates), C(restart),
-            C(verify), C(leaf), C(chain), C(fullchain), C(rotation_dir), C(reuse_key), C(old_keys), C(split_shared),
-            C(pin), C(shared_hsm), C(unwrap), C(through_memory), C(certificate_on_token), C(accept_findings),
-            C(extractable), C(certificates_path), C(path), C(subject), C(subject_alt_name), C(extended_key_usage),
-            C(extensions), C(certificate_authority), C(tls_feature), C(challenge_password), C(possession),
-            C(require_receipt).
+            C(verify), C(leaf), C(chain), C(fullchain), C(ca_file), C(crl_file), C(rotation_dir), C(reuse_key),
+            C(old_keys), C(split_shared), C(pin), C(shared_hsm), C(unwrap), C(through_memory), C(certificate_on_token),
+            C(accept_findings), C(extractable), C(certificates_path), C(path), C(subject), C(subject_alt_name),
+            C(extended_key_usage), C(extensions), C(certificate_authority), C(tls_feature), C(challenge_password),
+            C(possession), C(require_receipt).
         type: list
         elements: dict
         default: []
@@ -123,6 +123,18 @@ argument_specs:
             the certificate is expected.
           - Without it or an issuer, new keys wait until you have installed their certificates.
         type: path
+      keyops_trusted_roots:
+        description:
+          - The roots for the items' C(ca_file) and C(crl_file). Each is a certificate file on the controller, PEM text, or a declared
+            CA as a dictionary with C(host) and C(certificate).
+        type: list
+        elements: raw
+        version_added: 1.3.0
+      keyops_crls:
+        description: Files on the controller with the CRLs of CAs that the inventory does not declare, for the items' C(crl_file).
+        type: list
+        elements: path
+        version_added: 1.3.0
       keyops_settling_time:
         description:
           - Seconds after which restarted services must still be running, if their key has no C(verify). The default is 10, and 0
