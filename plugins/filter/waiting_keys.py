@@ -30,6 +30,12 @@ options:
   issuer:
     description: The issuer of the keys that name none.
     type: dict
+  progress:
+    description:
+      - The return value C(progress) of M(keyops.lifecycle.rotated_keys).
+      - The keys that wait for their CA's pass are added.
+    type: dict
+    version_added: 1.3.0
 """
 
 EXAMPLES = r"""
@@ -40,7 +46,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _value:
-  description: One item for each row.
+  description: One item for each row, and one with only C(key) for each key that waits according to O(progress).
   type: list
   elements: dict
 """
@@ -48,16 +54,23 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_waiting_item
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 
 def waiting_keys(
-    keys: Sequence[Mapping[str, Any]], rows: Sequence[Mapping[str, Any]], issuer: object = None
+    keys: Sequence[Mapping[str, Any]],
+    rows: Sequence[Mapping[str, Any]],
+    issuer: object = None,
+    progress: Mapping[str, Any] | None = None,
 ) -> list[dict[str, Any]]:
-    """Return the item of each key whose CSR waits, with the paths that its row has."""
+    """Return the item of each key whose CSR waits, with its row's paths, and the keys that wait for their CA."""
     declared = {item.key: item for item in map(Declaration, keys)}
-    return [build_waiting_item(declared[row.get("declared_key", row["key"])], row, issuer) for row in rows]
+    items = [build_waiting_item(declared[row.get("declared_key", row["key"])], row, issuer) for row in rows]
+    if progress:
+        items += [{"key": key} for key in ca_dependants.list_waiting(progress["dependants"], progress["ca_level"])]
+    return items
 
 
 class FilterModule:

@@ -235,6 +235,14 @@ class CertificateAuthority:
                     lengths.append(limit - depth - 1)
         return min(lengths, default=None)
 
+    def list_key_identifiers(self) -> list[str]:
+        """Return the key identifiers of this CA and of the issuers in its chain, in hexadecimal; empty if missing."""
+        identifiers = [self.build_key_identifier().key_identifier or b""]
+        for certificate in self.chain:
+            _own, issuer = certificate_parts.read_key_identifiers(certificate.public_bytes(Encoding.DER))
+            identifiers.append(issuer)
+        return [identifier.hex() for identifier in identifiers]
+
     def build_key_identifier(self) -> x509.AuthorityKeyIdentifier:
         """Return the authority key identifier for certificates and CRLs that this CA signs."""
         return certificate_signing.build_authority_key_identifier(self.chain[0].public_key(), self.chain[0])

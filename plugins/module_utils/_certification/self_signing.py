@@ -5,6 +5,8 @@
 
 - The certificate has the content of a CSR that this key has signed. A nonsigning key never signs one.
 - A renewed root keeps its subject, key identifier and constraints, so that what it has issued stays valid.
+- It keeps its serial number only if its own authority key identifier names that, as its certificates then do too.
+  NSS rejects two certificates with the same issuer and serial number, so any other root gets a new one.
 """
 
 from __future__ import annotations
@@ -35,6 +37,8 @@ except ImportError as error:
 
 #: The index of the member ``signature`` in a version 3 TBSCertificate (RFC 5280 section 4.1).
 _SIGNATURE_INDEX = 2
+#: A serial number is positive, and has at most 20 bytes (RFC 5280 section 4.1.2.2).
+_SERIAL_LIMIT = 2**159
 
 
 def issue(
@@ -61,18 +65,21 @@ def issue(
     extensions = {extension.oid: (extension.value, extension.critical) for extension in csr.extensions}
     extensions[x509.BasicConstraints.oid] = (x509.BasicConstraints(content.certificate_authority, None), True)
     extensions[x509.SubjectKeyIdentifier.oid] = (x509.SubjectKeyIdentifier.from_public_key(csr.public_key()), False)
+    kept_identifier = None
     if content.certificate_authority and current_der:
         current = x509_loading.load_certificate(current_der)
         with x509_loading.translate_errors():
             if _is_ca(current):
                 subject = _keep_subject(current.subject, subject)
+                kept_identifier = _find_identifier_with_serial(current)
                 extensions.update(_read_lasting_extensions(current))
 
     identifier, _critical = extensions[x509.SubjectKeyIdentifier.oid]
-    own_identifier = x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
+    own_identifier = kept_identifier or x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
     extensions[own_identifier.oid] = (own_identifier, False)
 
-    builder = x509.CertificateBuilder(subject, subject, csr.public_key(), x509.random_serial_number())
+    serial = own_identifier.authority_cert_serial_number or x509.random_serial_number()
+    builder = x509.CertificateBuilder(subject, subject, csr.public_key(), serial)
     builder = builder.not_valid_before(validity[0]).not_valid_after(validity[1])
     for value, critical in extensions.values():
         builder = builder.add_extension(value, critical)
@@ -83,6 +90,31 @@ def explain_nonsigning_key() -> IssuerRefused:
     """Return the refusal of a self-signed certificate for an encryption key."""
     remedy = offer("give this key another issuer, such as authority, or issuer: false", "correct")
     return IssuerRefused(f"the issuer self_signed needs a signing key, and an encryption key never signs; {remedy}")
+
+
+def warn_of_kept_serial(path: str, issued: str) -> list[str]:
+    """Return a warning if a new PEM certificate has its predecessor's serial number. Raise FormatError if malformed."""
+    certificate = x509_loading.load_certificate(pem.read_contents(issued, pem.CERTIFICATE)[0])
+    with x509_loading.translate_errors():
+        if _find_identifier_with_serial(certificate) is None:
+            return []
+    return [
+        f"{path}: the renewed root keeps its serial number, because its certificates may name it. NSS (Firefox, "
+        "Thunderbird, certutil) rejects two roots with one serial number: remove the old root there before you "
+        "import this one"
+    ]
+
+
+def _find_identifier_with_serial(root: x509.Certificate) -> x509.AuthorityKeyIdentifier | None:
+    """Return a root's authority key identifier if that names the root's own serial number, and this can be reused."""
+    if root.issuer != root.subject:
+        return None
+    for extension in root.extensions:
+        if isinstance(extension.value, x509.AuthorityKeyIdentifier):
+            serial = extension.value.authority_cert_serial_number
+            if serial and 0 < serial < _SERIAL_LIMIT and serial == root.serial_number:
+                return extension.value
+    return None
 
 
 def _is_ca(certificate: x509.Certificate) -> bool:

@@ -173,6 +173,7 @@ class CertificateSummary(TypedDict):
     recovered: list[InstalledRow]
     requested: list[InstalledRow]
     unverified: list[InstalledRow]
+    former_ca: list[InstalledRow]
     cas: list[CaRow]
     unrecorded_hosts: list[str]
 

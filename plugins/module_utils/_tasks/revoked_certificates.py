@@ -138,6 +138,7 @@ def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, R
     days = task.params.get("days")
     if days is not None:
         warnings += ca.list_expiry_warnings(days, times.now())
+        extra = {**extra, "ca_lineage": ca.list_key_identifiers()}
     if has_new_records:
         extra = {**extra, "started_records": [crl_dates.describe_new_records(ca, records)]}
     if days is not None or changed:

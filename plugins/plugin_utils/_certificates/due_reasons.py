@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, placeholders
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import CaChange
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
@@ -64,9 +65,9 @@ def find_key_reasons(
 
 
 def find_certificate_reasons(
-    options: KeyOptions, certificate: InstalledCertificate | None, criteria: Criteria
+    options: KeyOptions, certificate: InstalledCertificate | None, criteria: Criteria, key_id: str = "ID"
 ) -> Iterator[Reason]:
-    """Yield the reasons why an existing key needs a new certificate."""
+    """Yield the reasons why an existing key needs a new certificate. ``key_id`` is only for remedies."""
     if certificate is None:
         if options.can_certify:
             yield Reason("it has no certificate")
@@ -76,6 +77,10 @@ def find_certificate_reasons(
     yield from _find_chain_expiry(options, certificate, criteria)
     if certificate.revocation is RevocationCause.OF_CA:
         yield Reason(certificate.revocation.value)
+    elif certificate.ca_change is CaChange.SAME_ROOT:
+        yield Reason(certificate.ca_change.value)
+    elif certificate.ca_change is CaChange.OTHER_ROOT:
+        yield Reason(certificate.ca_change.value, futility=_explain_kept_root(key_id))
     if certificate.is_restored:
         yield ROLLED_BACK
     if certificate.renew_after and certificate.renew_after <= criteria.now:
@@ -86,6 +91,13 @@ def find_certificate_reasons(
         yield Reason(text, futility=placeholders.KEPT_ROOT if certificate.is_own_root else "")
     elif certificate.is_placeholder and options.replaces_placeholder:
         yield Reason("its certificate is a self-signed placeholder")
+
+
+def _explain_kept_root(key_id: str) -> str:
+    return (
+        "Clients may not trust that root yet, so the certificate stays until it is due. Once they do, run rotate "
+        f"with -e keyops_rotate_key_ids={key_id}"
+    )
 
 
 def _find_leaf_expiry(options: KeyOptions, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:

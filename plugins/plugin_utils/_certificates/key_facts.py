@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import CaChange
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 
 if TYPE_CHECKING:
@@ -59,6 +60,7 @@ class InstalledCertificate:
         is_restored: Whether it was put back, because a service rejected a later certificate of the same key.
         is_placeholder: Whether it is self-signed, although it should come from a CA (placeholders.py).
         is_own_root: Whether it is a root from the issuer self_signed.
+        ca_change: How its CA on a host has changed since; None if it has not, or that is unknown.
     """
 
     not_before: datetime.datetime
@@ -70,6 +72,7 @@ class InstalledCertificate:
     is_placeholder: bool = False
     is_own_root: bool = False
     is_restored: bool = False
+    ca_change: CaChange | None = None
 
     @property
     def end(self) -> datetime.datetime:

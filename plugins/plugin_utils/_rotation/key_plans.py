@@ -126,7 +126,7 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
         key_reasons.append(Reason("it is banned as compromised"))
     elif is_revoked:  # the cause may be a compromise, so a new certificate for the same key is not enough
         key_reasons.append(Reason(RevocationCause.OWN.value))
-    certificate_reasons = list(due_reasons.find_certificate_reasons(options, host.certificate, criteria))
+    certificate_reasons = list(due_reasons.find_certificate_reasons(options, host.certificate, criteria, host.key_id))
     if host.has_other_certificate and not options.can_certify:
         futility = f"No service can load the two. {_offer_manual_certificate(options)}"
         certificate_reasons.append(

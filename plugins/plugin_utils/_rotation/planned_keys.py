@@ -21,7 +21,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, build_successor_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import known_revocations, placeholders
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    ca_lineages,
+    known_revocations,
+    placeholders,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
@@ -71,6 +75,7 @@ class InspectedKey:
         revocation: Why the key's certificate counts as revoked, if it does; ``plan_all`` finds that out.
         noted_issuer_id: The certificate's issuer according to the vault, if the host does not know it.
         leaves_old_key: This run has just switched a shared key, whose last host destroys the old one.
+        ca_lineage: The present lineage of its issuer, if that is a CA on a host and has answered.
     """
 
     item: KeyItem = field(repr=False)
@@ -83,6 +88,18 @@ class InspectedKey:
     revocation: RevocationCause | None = None
     noted_issuer_id: str | None = None
     leaves_old_key: bool = False
+    ca_lineage: Sequence[str] = ()
+
+    @property
+    def issued_lineage(self) -> list[str]:
+        """The lineage of the key's certificate; empty if another issuer or another tool has provided that."""
+        issuer_id = self.row["issuer_id"] or self.noted_issuer_id
+        return read_lineage(self.row) if issuer_id == self.options.issuer_id else []
+
+    @property
+    def ca_change(self) -> ca_lineages.CaChange | None:
+        """How the CA on a host has changed since it issued the key's certificate, if it is known to have."""
+        return ca_lineages.compare(self.issued_lineage, self.ca_lineage) if self.ca_lineage else None
 
 
 @dataclass(frozen=True)
@@ -134,6 +151,16 @@ class PlannedKey:
             "renewal_id": self.inspected.advice.get("renewal_id"),
             "old": self.old,
         }
+
+
+def read_lineage(row: CheckedRow) -> list[str]:
+    """Return the lineage of the CA that has issued a key's certificate; empty if that does not name its CA's key."""
+    if not row["leaf"]:
+        return []
+    leaf = known_revocations.read_leaf(row["leaf"], row["chain"])
+    if not leaf.ca_id:
+        return []
+    return ca_lineages.build([leaf.ca_id, *(link.ca_id for link in leaf.chain)])
 
 
 def build_options(item: KeyItem) -> KeyOptions:
@@ -354,6 +381,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             issuer_id=row["issuer_id"] or key.noted_issuer_id,
             renew_after=key.advice.get("renew_after"),
             revocation=key.revocation,
+            ca_change=key.ca_change,
             is_restored=row["is_restored"],
             is_placeholder=_has_placeholder(key),
             is_own_root=placeholders.is_own_root(key.item["usage"], row["issuer_id"]),

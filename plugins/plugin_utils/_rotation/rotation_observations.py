@@ -129,6 +129,7 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
     observed.has_services = key in state.items.served
     if state.inspections.rows[key]["is_restored"]:
         observed.set_rolled_back()
+    _apply_ca_change(state, key, observed)
 
     requests = state.progress.requests
     is_renewed = state.progress.of(key).outcome == "renewed" and key in requests.served
@@ -139,6 +140,16 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
         observed.is_pending = bool(row["pending"] or row["error"])
     elif not observed.has_services:
         observed.is_pending = state.inspections.rows[key]["state"] == "switched"
+
+
+def _apply_ca_change(state: RotationState, key: str, observed: ObservedKey) -> None:
+    """Note whether a key's certificate is from a former CA. Until the CA has answered, the last finding stands."""
+    if key not in state.progress.dependants or key not in state.planned:
+        return
+    inspected = state.planned[key].inspected
+    if inspected.ca_lineage:
+        observed.set_former_ca(inspected.ca_change is not None)
+    state.progress.dependants[key]["is_reported"] = observed.has_former_ca
 
 
 def _store_certificate(state: RotationState, row: CheckedRow) -> None:

@@ -21,6 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_lineages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_dependants import Dependant
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_outcomes import Notification
 
 #: The most groups of keys that one run tries again. Each attempt may interrupt their service.
@@ -118,6 +120,9 @@ class Progress:
         shared_pass: The present pass over those keys.
         names: By key reference, the names that the inventory leaves to the host's facts.
         needs_pass: Whether the role must start the next pass, once all hosts have finished this one.
+        dependants: By reference, the keys whose issuer is a CA on a host.
+        ca_level: The present pass over those keys (ca_passes.py); 0 until their CAs have been asked.
+        reopened: The keys with which this task starts such a pass.
     """
 
     is_first: bool = True
@@ -140,11 +145,21 @@ class Progress:
     shared_pass: int = FIRST_PASS
     names: dict[str, Mapping[str, Any]] = field(default_factory=dict)
     needs_pass: bool = False
+    dependants: dict[str, Dependant] = field(default_factory=dict)
+    ca_level: int = 0
+    reopened: list[str] = field(default_factory=list)
     requests: Requests = field(default_factory=Requests)
 
     def of(self, key: str) -> KeyProgress:
         """Return the progress of a key."""
         return self.keys.setdefault(key, KeyProgress())
+
+    def read_ca_lineage(self, key: str) -> list[str]:
+        """Return the present lineage of a key's CA on a host; empty until the key's pass has begun."""
+        dependant = self.dependants.get(key)
+        if dependant is None or self.ca_level < dependant["level"]:
+            return []
+        return ca_lineages.read(dependant["ca"])
 
     def fail(self, key: str, error: ErrorRow | KeyopsError) -> None:
         """Stop a key, and keep its first problem."""
@@ -175,6 +190,10 @@ def resume(previous: Mapping[str, Any], services: Mapping[str, Collection[str]])
     requests = Requests(**state.pop("requests"))
     progress = Progress(**state)
     progress.is_first = False
+    progress.reopened = []
+    if previous.get("starts_ca_pass"):
+        progress.needs_pass = False  # the keys on shared HSMs stay in their pass, and ask for the next one again
+        return progress
     if progress.needs_pass:
         progress.needs_pass = False
         progress.shared_pass += 1

@@ -189,6 +189,7 @@ class RotationState:
             is_delivered=progress.outcome == "delivered",
             sharers=self.sharers.get(row["key_id"] or ""),
             ca_records=self.upkeep.records.get(key),
+            ca_lineage=self.progress.read_ca_lineage(key),
             leaves_old_key=key in self.progress.shared and progress.key_id is not None,
         )
 

@@ -149,9 +149,11 @@ def _look_after_issuers(state: RotationState, peers: Peers) -> None:
 
 
 def _attach_services(state: RotationState) -> _ServiceInspection | None:
-    """Have the run's first call also report on the services, if there are any."""
+    """Have the first call for a key's pass also report on its services, if there are any."""
     served = [item for key, item in state.items.served.items() if not state.progress.of(key).is_stopped]
-    if not (state.progress.is_first and served):
+    if not state.progress.is_first:
+        served = [item for item in served if item["key"] in state.progress.reopened]
+    if not served:
         return None
     return state.connection.attach(key_services.UPDATE, None, served, is_stable=True, predicting=True)
 
@@ -169,11 +171,11 @@ def _read_services(state: RotationState, inspection: _ServiceInspection) -> None
     failure = inspection.failure
     reply = inspection.detach()
     if failure:
-        for key in state.items.served:
+        for key in state.progress.reopened or state.items.served:
             state.progress.fail(key, {"class": failure.result["error_class"], "message": str(failure)})
     elif reply:
         state.service_rows = {row["key"]: row for row in reply.results}
-        if not reply.relay["current"]:
+        if state.progress.is_first and not reply.relay["current"]:
             state.progress.outdated = list(state.service_rows)
 
 

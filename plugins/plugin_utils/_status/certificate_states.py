@@ -74,6 +74,7 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
     sightings = key_sightings.find(vault, keys_by_host, events)
     rows = []
     in_use = []
+    former_ca = []
     unrecorded = []
     for host, keys in sorted(keys_by_host.items()):
         if not keys and host != "localhost" and host not in noted.out_of_service:
@@ -86,9 +87,11 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
             rows.append(_describe(host, key, observed, state, sighting))
             if observed.certificate and state != WITHDRAWN:
                 in_use.append(observed.certificate)
+            if observed.has_former_ca and state in IN_TIME:
+                former_ca.append(rows[-1])
 
     rows.sort(key=lambda row: row["expires"] or "")
-    return CertificateReport(rows, _summarize(rows, _describe_cas(vault, in_use, now), unrecorded))
+    return CertificateReport(rows, _summarize(rows, _describe_cas(vault, in_use, now), unrecorded, former_ca))
 
 
 def read_cas(vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> list[CaRow]:
@@ -263,7 +266,9 @@ def _evaluate_crl(dates: CaDates, now: datetime.datetime, is_engine: bool) -> st
     return "overdue" if overdue_time <= now else "valid"
 
 
-def _summarize(rows: Sequence[InstalledRow], cas: list[CaRow], unrecorded: list[str]) -> CertificateSummary:
+def _summarize(
+    rows: Sequence[InstalledRow], cas: list[CaRow], unrecorded: list[str], former_ca: list[InstalledRow]
+) -> CertificateSummary:
     def select(states: Collection[str]) -> list[InstalledRow]:
         return [row for row in rows if row["state"] in states][:_MAX_EXAMPLES]
 
@@ -289,6 +294,7 @@ def _summarize(rows: Sequence[InstalledRow], cas: list[CaRow], unrecorded: list[
         recovered=recovered[:_MAX_EXAMPLES],
         requested=requested[:_MAX_EXAMPLES],
         unverified=unverified[:_MAX_EXAMPLES],
+        former_ca=former_ca,
         cas=cas,
         unrecorded_hosts=unrecorded,
     )

@@ -176,6 +176,9 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
     if aims:
         text = f"Rotate, to {', and to '.join(aims)}. It names any obstacle, and should run daily."
         yield _Step(offer(text, "run", playbook="rotate"), "rotate")
+    if summary["former_ca"]:
+        text = "Have clients trust the CA's present root. Then rotate, which prints how to replace each certificate"
+        yield _Step(f"{text} from the former CA.", "rotate")
 
     counts = summary["counts"]
     if counts["uncertified"]:

@@ -127,6 +127,7 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
     counts = _count_certificates(summary)
     unseen = [row for row in summary["unknown"] if not row["seen"] and not row["requested"]]
     rolled_back = summary.get("rolled_back", [])
+    former_ca = [f"{row['host']}:{row['key']}: its CA has another key or root" for row in summary.get("former_ca", [])]
 
     def format_rows(rows: Sequence[InstalledRow], states: Iterable[str], pattern: str) -> list[str]:
         total = sum(counts[state] for state in states)
@@ -138,6 +139,7 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
         "OVERDUE": format_rows(summary["overdue"], certificate_states.OVERDUE, "{state}, valid until {expires}"),
         "UNUSABLE": format_rows(summary["unusable"], certificate_states.UNUSABLE, "{state}, and no successor was seen"),
         "ROLLED BACK": format_rows(rolled_back, [certificate_states.ROLLED_BACK], "its services rejected a change"),
+        "Former CA": _truncate(former_ca),
         "Not verified": format_rows(summary["unverified"], ["unverified"], "its services may have another certificate"),
         "Unknown": format_rows(unseen, ["unknown"], "the key or its certificate was not seen"),
         "Lost": format_rows(summary["requested"], ["requested"], "its recovery was requested on {requested:.10}"),

@@ -16,7 +16,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_ce
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, revocation_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    absent_cas,
+    ca_lineages,
+    revocation_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations
 
@@ -52,6 +56,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             row["problem"] = absent_cas.add_remedy(row["problem"] or "", reply.relay, task.params)
 
     warnings += revocation_notes.record_reply(task.vault, result, task.check_mode)
+    lineage = result.pop("ca_lineage", None)
+    if isinstance(lineage, list):
+        ca_lineages.announce(ca_lineages.name_ca(task.host, task.params["certificate"]), map(str, lineage))
+
     problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]
     if problems:
         distinct_problems = dict.fromkeys(problems)

@@ -17,7 +17,7 @@
 
 Each step is the operation of a single module, and the keys that it has touched are then planned again. A key with a
 problem stops, and the others continue. Where only Ansible can go on, the result says what it must do, and the role
-rotate calls this module again afterwards (rotation_progress.py).
+rotate calls this module again afterwards (rotation_progress.py), and for each level of CAs on hosts (ca_passes.py).
 """
 
 from __future__ import annotations
@@ -56,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    ca_passes,
     kept_predecessors,
     offline_cas,
     rotation_observations,
@@ -133,6 +134,8 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
         services = {key: [*item["reload"], *item["restart"]] for key, item in items.served.items()}
         progress = rotation_progress.resume(params["previous"], services)
         rotation_progress.start_retry(progress)
+        if params["previous"].get("starts_ca_pass"):
+            ca_passes.start_pass(progress, task.check_mode)
 
     connection = RotationConnection(task.send, _select_disks(task), lambda: items.archive_settings)
     return RotationState(
@@ -153,6 +156,7 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
     if state.progress.is_first:
         offline_cas.skip_absent_keys(state, task.is_offline)
         _record_findings(task, state)
+    ca_passes.update_findings(state)
     state.accept_plans(state.planned)
     shared_switches.begin_task(state, peers, task.lockstep)
     if rotation_survey.must_wait(state, peers):
@@ -160,10 +164,12 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
         return
     if state.progress.disks is None:  # no earlier task of the run has come this far
         _repeat_if_overtaken(state, lambda _is_repeated: unknown_keys.record(state))
+        ca_passes.defer(state, peers)
     rotation_survey.show_plans(state)
 
     _repeat_if_overtaken(state, partial(_execute, state, peers))
     rotation_results.request_tasks(state)
+    ca_passes.end_task(state)
     if state.progress.disks is None:
         disks = Outcome[disk_keys.Row].attempt(lambda: _rotate_disks(task, state))  # 7
         _record_disks(state, disks)

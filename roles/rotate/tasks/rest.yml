@@ -6,15 +6,19 @@
   ansible.builtin.include_tasks: round.yml
   when: __keyops_requests.resumes or __keyops_requests.served | length > 0
 
-- name: Switch the keys on shared HSMs
-  ansible.builtin.include_tasks: shared.yml
-  when: __keyops_needs_pass | bool and not __keyops_in_batches | default(false) | bool  # with batches, the closing play does that
-
 - name: Renew the CRLs of the CAs on tokens and other hosts
   ansible.builtin.include_role:
     name: keyops.lifecycle.certify
     tasks_from: crls.yml
   when: __keyops_renews_crls | bool
+
+- name: Rotate the keys below the CAs on hosts
+  ansible.builtin.include_tasks: below_cas.yml
+  when: __keyops_waits_for_cas | bool
+
+- name: Switch the keys on shared HSMs
+  ansible.builtin.include_tasks: shared.yml
+  when: __keyops_needs_pass | bool and not __keyops_in_batches | default(false) | bool  # with batches, the closing play does that
 
 - name: Put the new certificates on the cards
   keyops.lifecycle.hsm_certificate:

@@ -75,6 +75,9 @@ class SelfSignedIssuer(Issuer):
                 canonical.check_fields(row, {"issued": str, "problem": str}, "a row")
             if len(rows) != len(requests):
                 raise FormatError("the rows do not match the CSRs")
+            for order, row in zip(orders, rows):
+                if row["issued"] and order["usage"] == "certificate_signing":
+                    context.warnings.extend(self_signing.warn_of_kept_serial(order["certificate"], row["issued"]))
 
         results = []
         for row in rows:

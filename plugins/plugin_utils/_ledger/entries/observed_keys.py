@@ -73,6 +73,7 @@ class ObservedKey:
             later recovery as a sighting. Only vault servers need it, because a recovery cannot write these notes there.
         restored: The digest of the certificate that a rollback has put back; empty for a key that needs none.
         is_reassigned: The key is that of a person who has left, and its item names another owner.
+        former_ca: The digest of the certificate, if its CA's host now has another key or chain.
         is_missed_now: This run has not found the key. It is not stored.
     """
 
@@ -84,6 +85,7 @@ class ObservedKey:
     missing_after: int = 0
     restored: str | None = None
     is_reassigned: bool = False
+    former_ca: str = ""
     is_missed_now: bool = field(default=False, compare=False)
 
     @property
@@ -94,6 +96,15 @@ class ObservedKey:
     def set_rolled_back(self) -> None:
         """Note that the present key and certificate are restored ones. Any other certificate ends that."""
         self.restored = self._get_digest()
+
+    @property
+    def has_former_ca(self) -> bool:
+        """Whether the key still has the certificate whose CA a run has found changed."""
+        return self.certificate is not None and self.former_ca == self.certificate.digest
+
+    def set_former_ca(self, has_changed: bool) -> None:
+        """Note whether the CA of the present certificate has changed."""
+        self.former_ca = self._get_digest() if has_changed else ""
 
     def _get_digest(self) -> str:
         return self.certificate.digest if self.certificate else ""
@@ -123,6 +134,7 @@ _KEY_FIELDS = {
     "seen": str,
     "missing_after": int,
     "is_reassigned": bool,
+    "former_ca": str,
 }
 _CERTIFICATE_FIELDS = {**get_type_hints(Certificate), "chain": list}
 
@@ -230,6 +242,8 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
         del members["restored"]
     if not observed.is_reassigned:
         del members["is_reassigned"]
+    if not observed.has_former_ca:
+        del members["former_ca"]
     del members["is_missed_now"]
     return members
 
@@ -245,7 +259,7 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 
 
 def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
-    members = {"seen": "", "missing_after": 0, "is_reassigned": False, **stored}  # these members are optional
+    members = {"seen": "", "missing_after": 0, "is_reassigned": False, "former_ca": "", **stored}  # optional members
     restored = members.pop("restored", None)
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):

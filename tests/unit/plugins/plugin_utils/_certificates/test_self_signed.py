@@ -118,6 +118,22 @@ def test_a_renewed_root_keeps_its_subject_identifier_and_constraints(bench, monk
     assert renewed.extensions.get_extension_for_class(x509.BasicConstraints).value.path_length == 1
 
 
+@pytest.mark.parametrize(("identifier", "is_kept"), [("keyid:always,issuer:always", True), ("keyid:always", False)])
+def test_a_root_keeps_its_serial_number_only_if_it_names_it(bench, monkeypatch, identifier, is_kept):
+    root = declare(bench, "root", usage="certificate_signing", reuse_key=True)
+    extensions = ("-addext=subjectKeyIdentifier=hash", f"-addext=authorityKeyIdentifier={identifier}")
+    first = create_with_openssl(root, "/CN=root.example.com", *extensions)
+    bench.create_vault()
+
+    for _renewal in range(2):
+        end = read(root).not_valid_after_utc
+        monkeypatch.setattr(times, "now", lambda end=end: end)
+        result = rotate(bench, root)
+        assert read(root).not_valid_after_utc > end
+        assert (read(root).serial_number == first.serial_number) == is_kept
+        assert ("NSS" in str(result.get("warnings"))) == is_kept
+
+
 def test_the_key_of_a_root_is_replaced_only_if_it_is_named(bench):
     root = declare(bench, "root", usage="certificate_signing", reuse_key=True)
     provision(bench, root)

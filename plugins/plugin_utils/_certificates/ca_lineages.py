@@ -1,0 +1,70 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Recognize a CA on a host by its key and chain, which its path does not reveal.
+
+A *lineage* has the key identifiers of a CA and of the CAs above it, in hexadecimal, with the root's last. Every
+certificate carries that of its issuer, so nothing is stored when it is installed. A CA's present lineage is noted for
+the run, and only from its own host's replies.
+"""
+
+from __future__ import annotations
+
+import enum
+import json
+import os
+from collections.abc import Iterable, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import MAX_IDENTIFIER_DIGITS
+
+_MAX_LENGTH = 16
+
+
+class CaChange(enum.Enum):
+    """How a CA differs from the one that has issued a certificate. The value is the reason that a rotation gives."""
+
+    SAME_ROOT = "its CA has a new key or chain under the same root"
+    OTHER_ROOT = "its CA now has a root key that is not in its certificate's chain"
+
+
+def build(identifiers: Iterable[str]) -> list[str]:
+    """Return a lineage without missing identifiers, and without the repetition of a root that names itself."""
+    distinct = dict.fromkeys(identifier[:MAX_IDENTIFIER_DIGITS] for identifier in identifiers if identifier)
+    return list(distinct)[:_MAX_LENGTH]
+
+
+def compare(installed: Sequence[str], present: Sequence[str]) -> CaChange | None:
+    """Return how a CA has changed since it issued a certificate; None if it has not, or a lineage is unknown."""
+    if not installed or not present:
+        return None
+    # A file may omit the chain, and a CA may gain or drop a cross-signed certificate.
+    is_same_path = set(installed) <= set(present) or set(present) <= set(installed)
+    if installed[0] == present[0] and is_same_path:
+        return None
+    return CaChange.SAME_ROOT if installed[-1] in present else CaChange.OTHER_ROOT
+
+
+def name_ca(host: str, certificate: str) -> str:
+    """Return the name under which the CA with this certificate file is noted."""
+    return f"{host}:{os.path.normpath(os.path.expanduser(certificate))}"
+
+
+def announce(ca: str, identifiers: Iterable[str]) -> None:
+    """Note a CA's present lineage for the other hosts of the run."""
+    lineage = build(identifiers)
+    if lineage != read(ca):
+        number = len(run_notes.read(_name_topic(ca)))
+        run_notes.add(_name_topic(ca), json.dumps([number, lineage]))
+
+
+def read(ca: str) -> list[str]:
+    """Return the lineage that a CA's host has last reported in this run; empty if it has not answered."""
+    notes = [json.loads(note) for note in run_notes.read(_name_topic(ca))]
+    _number, lineage = max(notes, default=(0, []))
+    return list(lineage)
+
+
+def _name_topic(ca: str) -> str:
+    return f"lineage {ca}"
