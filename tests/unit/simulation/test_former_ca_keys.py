@@ -89,9 +89,28 @@ def test_compromise_revokes_with_the_former_key(site):
     assert site.is_first_leaf_revoked()
 
 
+@pytest.mark.full
+def test_retire_host_revokes_with_the_former_key(site):
+    site.replace_ca_key()
+    site.succeed("retire_host", keyops_host="web1", keyops_reason="scrapped")
+    assert site.is_first_leaf_revoked()
+
+
+@pytest.mark.full
+def test_a_departure_revokes_with_the_former_key(site):
+    options = {"key_owner": "alice@example.com", "names": ["alice@example.com"]}
+    item = site.fleet.declare("web1", "alice", "tls_client", site.leaf["issuer"], **options)
+    site.succeed("provision")
+    shutil.copy(item["certificate"], site.first_leaf)
+    site.replace_ca_key()
+    site.succeed("compromise", keyops_departed_owner="alice@example.com", keyops_reason="resigned")
+    assert site.is_first_leaf_revoked()
+
+
 def test_a_stolen_key_is_revoked_under_each_key_of_the_ca(site):
     site.replace_ca_key()
     site.recertify()
+    assert site.revoke(site.leaf["certificate"], check_mode=True)["changed"] and not site.is_first_leaf_revoked()
     result = site.revoke(site.leaf["certificate"])
     assert len(result["results"]) == 1 and result["former_crls"] == [str(site.first_crl)]
     assert site.is_first_leaf_revoked()
