@@ -6,9 +6,19 @@
 
 from __future__ import annotations
 
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMissing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.hsm_info import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_issuers import DeclaredIssuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+
+#: The role audit sets this variable. Its scan reports an absent token as a location that was not searched.
+_SKIPS_OFFLINE_TOKENS = "__keyops_skips_offline_tokens"
 
 
 class ActionModule(LifecycleAction):
@@ -16,3 +26,15 @@ class ActionModule(LifecycleAction):
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())
+
+    def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
+        try:
+            return self.process(task)
+        except HostFailed as error:
+            if _SKIPS_OFFLINE_TOKENS not in self._variables or error.result.get("error_class") != TokenMissing.__name__:
+                raise
+            issuers = DeclaredIssuers(self._templar, self._variables)
+            online = [item for item in task.params["tokens"] if not issuers.is_offline_token(task.host, item["uri"])]
+            if len(online) == len(task.params["tokens"]):
+                raise
+            return dict(task.send(None, tokens=online).raw)

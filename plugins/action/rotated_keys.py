@@ -10,8 +10,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
-from ansible.errors import AnsibleConnectionFailure
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.modules.rotated_keys import ARGUMENT_SPEC
@@ -25,7 +23,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import (
+    HostUnreachable,
+    LifecycleAction,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
@@ -116,23 +117,23 @@ class ActionModule(LifecycleAction):
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         try:
             return self._rotate(task)
-        except AnsibleConnectionFailure as error:
+        except HostUnreachable as error:
             if task.params["previous"] or self._host_changes:
                 raise
             if task.is_offline_host(task.host):
                 return self._skip_offline_host(task, error)
             if any(item.usage == "certificate_signing" for item in self._declared):
-                raise AnsibleConnectionFailure(f"{str(error).rstrip()}. {absent_cas.OPTION_HINT}") from None
+                raise HostUnreachable(f"{str(error).rstrip()}. {absent_cas.OPTION_HINT}") from None
             raise
 
-    def _skip_offline_host(self, task: ControllerTask[Any], error: AnsibleConnectionFailure) -> TaskResult:
+    def _skip_offline_host(self, task: ControllerTask[Any], error: HostUnreachable) -> TaskResult:
         """Return the result for an offline CA's host that is switched off, unless the run needs it."""
         params = task.params
         named = [*params["key_ids"], *params["compromised"]]
         is_selected = any(item.key in params["only"] for item in self._declared)
         if is_selected or not absent_cas.may_stay_absent(task.vault, task.host, named=named):
             message = f"{str(error).rstrip()}. {absent_cas.NEEDED}, and repeat this command"
-            raise AnsibleConnectionFailure(message) from None
+            raise HostUnreachable(message) from None
         task.show(f"{task.host} is unreachable and skipped, because its CA is offline.")
         return {
             "changed": False,

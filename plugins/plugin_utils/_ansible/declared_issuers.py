@@ -48,6 +48,11 @@ class DeclaredIssuers:
         """Return whether an issuer declares the CA with this key offline. The host may be the controller."""
         return any((build_address(name, key), True) in self._addresses for name in (host, None))
 
+    def is_offline_token(self, host: str, uri: str) -> bool:
+        """Return whether a URI names the token of an offline CA of this host."""
+        keys = [ca.key for ca, is_offline in self._addresses if is_offline and ca.host in (host, None)]
+        return KeyLocation.parse(uri).store_identity in {KeyLocation.parse(key).store_identity for key in keys}
+
     def is_offline_host(self, host: str) -> bool:
         """Return whether a host has an offline CA, and no other key or disk that needs it every day."""
         if host not in self._variables.get("groups", {}).get("all", ()):

@@ -98,6 +98,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.chain_files import ChainFiles
 
+#: What a call raises if its host does not answer.
+HostUnreachable = AnsibleConnectionFailure
 #: A role sets this variable for a task whose message it passes on, so that an unreachable host has a remedy too.
 _FAILS_IF_UNREACHABLE = "__keyops_fails_if_unreachable"
 #: A play lists here the modules for which its playbook creates no key, directory or user.

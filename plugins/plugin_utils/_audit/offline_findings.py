@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Turn the findings about an offline CA's absent host or token into notes, until something of that CA expires."""
+"""Turn the findings about an offline CA's unreachable host into notes, until something of that CA expires."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMissing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.all_findings import Evaluation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
@@ -20,25 +19,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def excuse(
     evaluation: Evaluation,
     scans: Mapping[str, Any],
-    probes: Mapping[str, Any],
     vault: Vault | None,
     is_offline_host: Callable[[str], bool],
 ) -> Evaluation:
-    """Return the evaluation with those notes. ``scans`` and ``probes`` have the results of the hosts' tasks."""
+    """Return the evaluation with those notes. ``scans`` has the results of the hosts' tasks."""
     findings = []
     notes = list(evaluation.notes)
     for finding in evaluation.findings:
         host = finding.host
-        result = (probes if finding.subject == "tokens" else scans).get(host)
-        is_absent = finding.kind is finding_kinds.HOST_NOT_AUDITED and _shows_absence(result)
+        is_absent = finding.kind is finding_kinds.HOST_NOT_AUDITED and absent_cas.is_unreachable(scans.get(host))
         if is_absent and is_offline_host(host) and absent_cas.may_stay_absent(vault, host):
             notes.append(f"{host}, whose CA is offline: {finding.detail}")
         else:
             findings.append(finding)
     return replace(evaluation, findings=tuple(findings), notes=tuple(notes))
-
-
-def _shows_absence(result: object) -> bool:
-    if not isinstance(result, Mapping):
-        return False
-    return bool(result.get("unreachable")) or result.get("error_class") == TokenMissing.__name__

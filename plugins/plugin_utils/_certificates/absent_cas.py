@@ -100,6 +100,11 @@ def _name_host(host: str) -> str:
     return "" if named_hosts.is_controller(host) else host
 
 
+def is_unreachable(result: object) -> bool:
+    """Return whether a task's registered result is that of an unreachable host."""
+    return isinstance(result, Mapping) and bool(result.get("unreachable"))
+
+
 def has_expired(copy: CaCopy) -> bool:
     """Return whether a CA's certificate or CRL has expired."""
     return times.parse(copy.expires) <= times.now()

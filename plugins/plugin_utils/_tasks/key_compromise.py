@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import lost_records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, lost_records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
@@ -100,6 +100,7 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
     changed |= _ban_keys(task, key_ids, host_key_ids)
 
     copies = {host: stolen_copies.find(search, key_ids) for host, search in searches.items()}
+    _excuse_offline_cas(task, survey, key_ids | unknown, copies)
     certificates = list(given_certificates)
     for search in searches.values():
         certificates += host_keys.list_certificates(search, key_ids)
@@ -144,6 +145,23 @@ def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str])
     if left_out:
         task.warn(f"{len(left_out)} host(s) of another vault were not searched for copies, such as {left_out[0]}")
     return searches
+
+
+def _excuse_offline_cas(
+    task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], copies: stolen_copies.FleetCopies
+) -> None:
+    """Only warn of an offline CA's absent host or token, if the vault knows its keys and none of them is stolen."""
+    for host, found in copies.items():
+        if absent_cas.is_unreachable((task.params["found"] or {}).get(host)) and task.is_offline_host(host):
+            proven = proven_keys.list_proven(task.vault, survey.archives, host)
+            if proven and key_ids.isdisjoint(proven) and absent_cas.may_stay_absent(task.vault, host, named=key_ids):
+                found.problem = None
+                task.warn(f"{host} was not searched for copies, because its CA is offline. Audit it when it is online")
+
+        for location in list(found.unseen_in_use):  # the report still lists it as unchecked
+            is_known = task.is_offline(host, location.path) and absent_cas.read_copy(task.vault, host, location.path)
+            if is_known and absent_cas.may_stay_absent(task.vault, host, location.path, key_ids):
+                found.unseen_in_use.remove(location)
 
 
 def _find_left_out(task: ControllerTask[protocol.Options], hosts: Iterable[str]) -> set[str]:

@@ -13,13 +13,13 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.full
+pytestmark = [pytest.mark.full, pytest.mark.needs("faketime")]
 WITH_ENV = Path(__file__).parents[2] / "tools/with-env"
 #: Python's sleep fails under libfaketime 0.9.10.
 SLEEP = "import select, time; time.sleep = lambda seconds: select.select([], [], [], seconds) and None"
 
 
-def write_inventory(directory: Path, is_switched_off: bool = False) -> None:
+def write_inventory(directory: Path, is_switched_off: bool = False, has_client: bool = False) -> None:
     root = {"key": f"{directory}/ca1/root.key", "certificate": f"{directory}/ca1/root.pem"}
     issuer = {"authority": {**root, "host": "ca1", "days": 340, "offline": True}}
     issuing = {"key": f"{directory}/ca2/issuing.key", "purpose": "ca", "names": ["Issuing"], "issuer": issuer}
@@ -36,7 +36,9 @@ def write_inventory(directory: Path, is_switched_off: bool = False) -> None:
         "keyops_state_dir": str(directory / "state-{{ inventory_hostname }}"),
         "keyops_audit_paths": [str(directory / "{{ inventory_hostname }}")],
     }
-    hosts = {"ca1": root_host, "ca2": {"keyops_keys": [issuing]}}
+    online = {"authority": {"host": "ca2", "key": issuing["key"], "certificate": f"{directory}/ca2/issuing.pem"}}
+    client = {"key": f"{directory}/ca2/client.key", "purpose": "tls_client", "names": ["anna"], "issuer": online}
+    hosts = {"ca1": root_host, "ca2": {"keyops_keys": [issuing, client] if has_client else [issuing]}}
     (directory / "inventory.json").write_text(json.dumps({"all": {"hosts": hosts, "vars": variables}}))
 
 
@@ -78,3 +80,14 @@ def test_the_ceremony_renews_what_waited_for_the_key(tmp_path: Path) -> None:
     safe.rename(key)
     output = play(tmp_path, "rotate", day=315)
     assert "is needed from" in output and "issuing.key" in output and "needed now" not in output
+
+
+def test_only_a_stolen_ca_needs_the_root(tmp_path: Path) -> None:
+    write_inventory(tmp_path, has_client=True)
+    play(tmp_path, "provision")
+    write_inventory(tmp_path, is_switched_off=True, has_client=True)
+    theft = f"keyops_reason=stolen keyops_compromised_certificate={tmp_path}"
+
+    assert "ca1 was not searched" in play(tmp_path, "compromise", "-e", f"{theft}/ca2/client.pem")
+    assert "ca1 is unreachable and skipped" in play(tmp_path, "rotate")
+    assert "The offline CA is needed" in play(tmp_path, "compromise", "-e", f"{theft}/ca2/issuing.pem", succeeds=False)

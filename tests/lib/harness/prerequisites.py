@@ -45,6 +45,7 @@ PACKAGES = {
     "fdisk": ("fdisk",),
     "fuse3": ("fusermount3", "/dev/fuse"),
     "gcc": ("gcc",),
+    "faketime": ("faketime",),
     "gnutls-bin": ("certtool", "p11tool"),
     "gpg": ("gpg", "gpgconf"),
     "gpg-agent": ("gpg-agent",),

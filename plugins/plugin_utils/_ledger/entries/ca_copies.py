@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -27,7 +27,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 try:
     from cryptography import x509
-    from cryptography.exceptions import UnsupportedAlgorithm
 except ImportError as error:
     record_missing_library(error)
 
@@ -125,12 +124,8 @@ def parse(members: dict[str, Any]) -> CaCopy:
 
 def _check_signature(certificate_pem: str, crl_pem: str) -> None:
     """Raise FormatError unless the first certificate's key has signed the CRL."""
-    certificate = x509_loading.load_certificate(pem.read_contents(certificate_pem, pem.CERTIFICATE)[0])
-    try:
-        is_valid = certificate_signature.is_signed_by(
-            x509.load_pem_x509_crl(crl_pem.encode()), certificate.public_key()
-        )
-    except (ValueError, UnsupportedAlgorithm, x509.InvalidVersion) as error:
-        raise FormatError("the copy of a CRL cannot be read") from error
-    if not is_valid:
+    with x509_loading.translate_errors():
+        key = x509_loading.load_pem_certificate(certificate_pem).public_key()
+        crl = x509.load_pem_x509_crl(crl_pem.encode())
+    if not certificate_signature.is_signed_by(crl, key):
         raise FormatError("the copy of a CRL is not signed by its CA")
