@@ -117,6 +117,25 @@
       ansible.builtin.debug:
         msg: "{{ __keyops_compromise.lines + ([] if ansible_check_mode else ['This report is in ' ~ __keyops_report]) }}"
 
+- name: Give the members the new CRLs
+  hosts: "{{ keyops_hosts | default('all:!localhost') }}"
+  gather_facts: false
+  tasks:
+    - name: Update ca_file and crl_file
+      ansible.builtin.include_role:
+        name: keyops.lifecycle.services
+        tasks_from: trust.yml
+      vars:
+        __keyops_trust_caller: compromise
+        __keyops_rotation_round:
+          served: "{{ __keyops_trust.served | default([]) }}"
+      when: keyops_trusted_roots is defined
+
+- name: Finish
+  hosts: localhost
+  gather_facts: false
+  vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
+  tasks:
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
       when: not (keyops_strict | default(false) | bool)

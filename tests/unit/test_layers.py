@@ -96,6 +96,7 @@ SUBJECTS = [
     "_removal",
     "_operations",
     "_provisioning",
+    "_trust",
     "_rotation",
     "_host_survey",
     "_audit",

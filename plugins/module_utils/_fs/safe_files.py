@@ -371,7 +371,7 @@ def _read_bounded(file: int, limit: int) -> bytes:
 
 def _check_unchanged(directory: int, name: str, path: str, observed: ExistingFile | None) -> None:
     """Raise FileError if a file has changed since it was read; None means that it did not exist."""
-    current = _read_at(directory, name, path, DEFAULT_LIMIT)
+    current = _read_at(directory, name, path, DEFAULT_LIMIT + (len(observed.content) if observed else 0))
     if _build_comparison_key(current) != _build_comparison_key(observed):
         raise FileError(f"{path}: another process changed it meanwhile; {offer('run again', 'repeat')}")
 

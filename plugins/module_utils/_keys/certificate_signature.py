@@ -43,7 +43,9 @@ def is_signed_by(signed: Any, key: Any) -> bool:
     return verify(signed, key) is Verification.VALID
 
 
-def verify_issuer(certificate: x509.Certificate, issuer: x509.Certificate) -> Verification:
+def verify_issuer(
+    certificate: x509.Certificate | x509.CertificateRevocationList, issuer: x509.Certificate
+) -> Verification:
     """Check a certificate's signature with the key of another certificate, whose type the library may not know."""
     try:
         key = issuer.public_key()

@@ -128,6 +128,42 @@ class ConfirmationRow(TypedDict):
     obstacle: str | None
 
 
+class SourcedCrl(TypedDict):
+    """A CRL in PEM, which the host has yet to verify."""
+
+    crl: str
+    #: Its file or CA, for messages.
+    source: str
+    #: Whether it is from a declared CA, which never withdraws a revocation, and may be under another root.
+    is_declared: bool
+
+
+class TrustRequest(TypedDict):
+    """What belongs in ``ca_file`` and ``crl_file``. Certificates are in PEM."""
+
+    roots: list[str]
+    #: Other CAs. Each needs a CRL if it is under the roots, unless it is revoked or banned.
+    cas: list[str]
+    banned: list[str]
+    crls: list[SourcedCrl]
+    #: Why the roots or the CRLs are incomplete, by the option whose file must therefore stay as it is.
+    gaps: dict[str, ErrorRow]
+    #: Whether those gaps only cause a warning while the file is usable.
+    can_wait: bool
+    #: Whether only check mode has left those gaps, because it creates no CA and signs no CRL.
+    are_gaps_predicted: bool
+
+
+class TrustRow(TypedDict):
+    """The outcome for one key's ``ca_file`` and ``crl_file``."""
+
+    key: str
+    written: list[str]
+    pending: bool
+    error: ErrorRow | None
+
+
+TRUST: Step[TrustRequest, None, TrustRow] = Step("trust")
 UPDATE: Step[None, UpdateReply, Row] = Step(None, "key_services")
 ATTEMPT: Step[AttemptRequest, AttemptReply, None] = Step("attempt")
 #: The request is by key reference.

@@ -97,6 +97,14 @@ def _update_key(
     return row, note == old_note
 
 
+def mark_pending(key: ServedKey, task: _Task, state_dir: str) -> None:
+    """Record that a key's services must be notified, before another file that they read is changed."""
+    old_note = served_notes.read(state_dir, key.item["key"])
+    note = replace(_plan_note(key, old_note, True, task, state_dir), pending=True)
+    if note != old_note:
+        served_notes.write(state_dir, key.item["key"], note)
+
+
 def _plan_note(
     key: ServedKey, old_note: ServedNote | None, has_new_copies: bool, task: _Task, state_dir: str
 ) -> ServedNote:

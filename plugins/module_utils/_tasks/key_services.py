@@ -5,7 +5,7 @@
 
 The default step updates the copies (service_updates.py). The step ``attempt`` records which services are running before
 they are notified, so that no later run takes one that did not come back for one that was stopped on purpose. For
-``confirm`` and ``restore``, see service_checks.py.
+``confirm`` and ``restore``, see service_checks.py; for ``trust``, trust_files.py.
 
 An error in one key's options or files is reported in its row, and does not affect the other keys.
 """
@@ -41,6 +41,11 @@ def run(task: _Task) -> AnyFlowResult:
         return _confirm(task, state_dir)
     if task.step == protocol.RESTORE.name:
         return _restore(task, state_dir)
+    if task.step == protocol.TRUST.name:
+        # Not at the top: only items with ca_file or crl_file need the X.509 library.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import trust_files
+
+        return trust_files.update(task, state_dir)
     return service_updates.run(task)
 
 

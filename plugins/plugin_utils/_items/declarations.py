@@ -157,6 +157,11 @@ class Declaration:
         """Whether the certificate's names depend on facts that were not gathered."""
         return unknown_names.are_in(self.options)
 
+    @property
+    def has_trust_files(self) -> bool:
+        """Whether the key is to exist, and has ``ca_file`` or ``crl_file``."""
+        return bool(self.written.get("ca_file") or self.written.get("crl_file")) and not self.is_absent
+
     def choose_issuer(self, default: object) -> object:
         """Return the item's unvalidated option ``issuer``, or else ``default``."""
         return self.options.get("issuer", default)

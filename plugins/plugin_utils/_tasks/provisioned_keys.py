@@ -135,6 +135,8 @@ def _run_for_keys(
     will_change = result["changed"] or bool(outcome.waiting)
     are_services_current = provisioned.services is not None and provisioned.services.relay["current"]
     result["services_outdated"] = bool(task.params["serve"]) and (will_change or not are_services_current)
+    if any(item.has_trust_files for item in declared):
+        result["has_trust_files"] = True
     result["changed_keys"] = _list_changed_keys(outcome, task.check_mode)
 
     certificates = {**connection.certificates, **outcome.certified.installed}

@@ -6,6 +6,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
@@ -14,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_ce
     build_row,
     read_certificates,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
@@ -23,6 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import ca_reports
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -105,3 +113,22 @@ def _handle_absence(task: ControllerTask[protocol.Options], failure: TaskResult)
         ceremony = absent_cas.describe_ceremony(task.inventory)
         warnings.append(f"The offline CA {name} is needed now: keyops_vault has no copy of its CRL. {ceremony}")
     return add_warnings(unchanged, warnings)
+
+
+def report_to_members(
+    task: ControllerTask[protocol.Options],
+    ca: InventoryCa,
+    topic: str,
+    read_secrets: Callable[[], dict[str, Any]] | None,
+) -> TaskResult:
+    """Note a CA's certificates and CRLs for its members. With ``read_secrets``, first sign the CRLs that are due."""
+
+    def read() -> CaCopy:
+        reply = task.call(protocol.COPY, None, offline=True)  # the copy of an online CA would have only its dates
+        return absent_cas.parse_copy(task.host, task.params, reply.raw.get("ca_copy"))
+
+    def renew(secrets: Callable[[], dict[str, Any]]) -> TaskResult:
+        return run(replace(task, send=partial(task.send, **secrets()), show=lambda _line: None))
+
+    renewal = partial(renew, read_secrets) if read_secrets else None
+    return ca_reports.gather(ca_reports.Visit(ca, task.vault, task.check_mode, read, renewal), topic)

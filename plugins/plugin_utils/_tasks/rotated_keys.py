@@ -113,6 +113,9 @@ def run(task: _Task, peers: Peers | None = None, declared: Sequence[Declaration]
     state.warnings += rotation_observations.record(state)
     state.warnings += provisioned_keys.compare_addresses(task, state.items.rotated.values())
     result = rotation_results.build_result(state)
+    # The playbook compromise updates these files itself, after its revocations.
+    if not task.params["compromised"] and any(item.has_trust_files for item in declared):
+        result["has_trust_files"] = True
     if result.get("failed"):
         raise HostFailed(result)
     return result

@@ -19,7 +19,7 @@
 
 - name: Run the steps that require further tasks
   ansible.builtin.include_tasks: rest.yml
-  when: keyops_rotation.progress is defined
+  when: keyops_rotation.progress is defined or keyops_rotation.has_trust_files is defined
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

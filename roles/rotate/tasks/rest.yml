@@ -20,14 +20,9 @@
   ansible.builtin.include_tasks: shared.yml
   when: __keyops_needs_pass | bool and not __keyops_in_batches | default(false) | bool  # with batches, the closing play does that
 
-- name: Put the new certificates on the cards
-  keyops.lifecycle.hsm_certificate:
-    keys: "{{ __keyops_on_cards }}"
-    state_dir: "{{ keyops_state_dir | default(omit) }}"
-  vars:
-    __keyops_on_cards: >-
-      {{ keyops_exports | keyops.lifecycle.card_certificates(__keyops_keys, keyops_issuer) | selectattr('key', 'in', keyops_rotation.switched) | list }}
-  when: keyops_exports | length > 0 and __keyops_on_cards | length > 0 and not ansible_check_mode
+- name: Update the roots, CRLs and cards
+  ansible.builtin.include_tasks: distribute.yml
+  when: keyops_rotation.has_trust_files is defined or keyops_exports | length > 0
 
 - name: Fail for the keys that have a problem
   keyops.lifecycle.inventory_check:

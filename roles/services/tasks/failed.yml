@@ -11,4 +11,6 @@
   keyops.lifecycle.inventory_check:
   vars:
     __keyops_fails_with: "{{ [__keyops_services] }}"
-  when: __keyops_services.notification.errors | length > 0 and __keyops_rotation_round is undefined  # rotate fails at its own end
+  when:
+    - __keyops_services.notification.errors | length > 0
+    - __keyops_rotation_round is undefined or __keyops_trust_caller is defined  # rotated_keys reports the errors of its own rounds

@@ -7,7 +7,7 @@
 - name: Update the copies of certificates, and reload or restart the services that lack their keys
   keyops.lifecycle.key_services:
     keys: "{{ __keyops_served_keys }}"
-    changed_keys: "{{ __keyops_changed_keys | default([]) }}"
+    changed_keys: "{{ __keyops_changed_keys | default([]) + (__keyops_trust.changed_keys | default([]) if __keyops_trust_caller is defined else []) }}"
     manage_services: true
     settling_time: "{{ keyops_settling_time | default(omit) }}"
     vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) if __keyops_records_loaded | default(false) else omit }}"

@@ -1,0 +1,161 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Select the CRLs for a member's ``crl_file``.
+
+1. Each CRL is signed by a CA under the trusted roots. Of several with the same CA and scope, the newest is used.
+2. Each such CA has a CRL, unless it is expired, revoked or banned: verifiers reject its certificates anyway.
+3. No CRL is older than the one that it replaces, and none of a declared CA lacks an earlier revocation.
+4. No new CRL is outside its validity period. An expired one that the file has already must not block the others.
+"""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import BACKDATING, get_utc_time
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import read_number
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    StateError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import SourcedCrl, TrustRequest
+
+try:
+    from cryptography import x509
+except ImportError as error:
+    record_missing_library(error)
+
+LABEL = "X509 CRL"
+MAX_FILE_SIZE = 64 * 1024 * 1024
+RENEWAL_REMEDY = "Run rotate with that CA online, or update its file in keyops_crls"
+
+
+@dataclass(frozen=True)
+class _Verified:
+    crl: x509.CertificateRevocationList
+    ca: x509.Certificate
+    origin: SourcedCrl
+
+    def covers(self, other: x509.CertificateRevocationList) -> bool:
+        """Return whether another CRL is of the same CA and scope."""
+        return _read_scope(other) == _read_scope(self.crl) and trusted_cas.has_issued(self.ca, other)
+
+
+def parse(content: bytes) -> list[x509.CertificateRevocationList]:
+    """Return the CRLs in DER or PEM, or raise FormatError if there is none, or one is damaged or a delta CRL."""
+    is_der = der.looks_like_sequence(content) and not pem.looks_like_pem(content)
+    blocks = [der.read_first(content).whole] if is_der else pem.read_contents(content, (LABEL,))
+    with x509_loading.translate_errors():
+        crls = [x509.load_der_x509_crl(block) for block in blocks]
+        for crl in crls:
+            if any(isinstance(extension.value, x509.DeltaCRLIndicator) for extension in crl.extensions):
+                raise FormatError("it is a delta CRL")
+    return crls
+
+
+def expires_by(crl: x509.CertificateRevocationList, time: datetime.datetime) -> bool:
+    """Return whether a CRL has expired at this time. One without nextUpdate never does."""
+    next_update = crl.next_update_utc if hasattr(crl, "next_update_utc") else crl.next_update
+    return next_update is not None and get_utc_time(crl, "next_update") <= time
+
+
+def select(
+    request: TrustRequest, own_chain: Sequence[x509.Certificate], present: Sequence[x509.CertificateRevocationList]
+) -> list[x509.CertificateRevocationList]:
+    """Return the CRLs that replace the ``present`` ones, or raise StateError.
+
+    ``own_chain`` has the member's own CA certificates, which may have signed a listed CRL.
+    """
+    roots = trusted_cas.load(request["roots"])
+    cas = trusted_cas.load(request["cas"])
+    selected = _verify(request["crls"], trusted_cas.list_under(roots, [*cas, *own_chain]))  # 1
+
+    usable_roots = [root for root in roots if _is_usable(root, request["banned"], selected)]
+    usable_cas = [ca for ca in cas if _is_usable(ca, request["banned"], selected)]
+    for ca in trusted_cas.list_under(usable_roots, usable_cas):  # 2
+        if not any(trusted_cas.has_issued(ca, found.crl) for found in selected):
+            raise StateError(
+                f"there is no CRL of {trusted_cas.describe(ca)}. Add its file to keyops_crls, or declare that CA"
+            )
+    if not selected:
+        raise StateError("no CA under the trusted roots is usable. Add a valid root to keyops_trusted_roots")
+
+    for found in selected:
+        if found.crl not in present:
+            _check_not_older(found, present)  # 3
+            _check_validity(found)  # 4
+    selected.sort(key=lambda found: trusted_cas.describe(found.ca))
+    return [found.crl for found in selected]
+
+
+def _verify(offered: Sequence[SourcedCrl], cas: Sequence[x509.Certificate]) -> list[_Verified]:
+    """Return the newest CRL of each of these CAs and each scope."""
+    verified = []
+    for origin in offered:
+        crl = parse(origin["crl"].encode())[0]
+        ca = next((ca for ca in cas if trusted_cas.has_issued(ca, crl)), None)
+        if ca is not None:
+            verified.append(_Verified(crl, ca, origin))
+        elif not origin["is_declared"]:
+            raise StateError(
+                f"no CA under keyops_trusted_roots has signed a CRL in {origin['source']}. Remove it from keyops_crls, "
+                "or list the certificate of its intermediate CA there too"
+            )
+
+    newest: list[_Verified] = []
+    for found in sorted(verified, key=lambda found: _rank(found.crl), reverse=True):
+        if not any(other.covers(found.crl) for other in newest):
+            newest.append(found)
+    return newest
+
+
+def _is_usable(ca: x509.Certificate, banned: Collection[str], crls: Sequence[_Verified]) -> bool:
+    if trusted_cas.read_key_id(ca) in banned or get_utc_time(ca, "not_valid_after") <= times.now():
+        return False
+    return not any(
+        ca.serial_number in _list_serials(found.crl) for found in crls if trusted_cas.has_issued(found.ca, ca)
+    )
+
+
+def _check_not_older(found: _Verified, present: Sequence[x509.CertificateRevocationList]) -> None:
+    source = found.origin["source"]
+    for old in filter(found.covers, present):
+        if _rank(found.crl) < _rank(old):
+            raise StateError(
+                f"the CRL from {source} is older than the one in the file. Supply the current CRL or the CA's latest "
+                "records; to accept the older CRL, remove the file"
+            )
+        lost = _list_serials(old) - _list_serials(found.crl)
+        if lost and found.origin["is_declared"]:
+            raise StateError(
+                f"the CRL from {source} no longer revokes the serial number {min(lost):x}. Restore the CA's records; "
+                "to accept that certificate again, remove the file"
+            )
+
+
+def _check_validity(found: _Verified) -> None:
+    source = found.origin["source"]
+    if expires_by(found.crl, times.now()):
+        raise StateError(f"the CRL from {source} has expired. {RENEWAL_REMEDY}")
+    if get_utc_time(found.crl, "last_update") > times.now() + BACKDATING:
+        raise StateError(f"the CRL from {source} is not valid yet. Correct the clock of this host or of the CA")
+
+
+def _rank(crl: x509.CertificateRevocationList) -> tuple[int, datetime.datetime]:
+    return read_number(crl), get_utc_time(crl, "last_update")
+
+
+def _read_scope(crl: x509.CertificateRevocationList) -> list[x509.IssuingDistributionPoint]:
+    """Return the extension that limits a CRL to some of its CA's certificates (RFC 5280 section 5.2.5), if any."""
+    return [found.value for found in crl.extensions if isinstance(found.value, x509.IssuingDistributionPoint)]
+
+
+def _list_serials(crl: x509.CertificateRevocationList) -> set[int]:
+    return {entry.serial_number for entry in crl}

@@ -1,0 +1,181 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Ask a CA for its certificates and CRLs, and share the answer with all members in the run."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from dataclasses import asdict, dataclass, field
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileMissing,
+    KeyopsError,
+    StateError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins, run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, new_ca_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies, observed_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: The variable of the task that asks a CA. It has an entry of the plan's ``visits``.
+VISIT = "__keyops_ca_visit"
+
+
+@dataclass
+class CaReport:
+    """What a run knows of one CA.
+
+    Attributes:
+        chains: In PEM, the certificate and chain of its current key, and then of each former key that is not banned.
+        crls: The CRLs of those keys, unless they are banned.
+        is_stored: Whether this is the vault's copy, which any archiver could have written.
+        is_excluded: Whether it was not asked, because its host is compromised or retired.
+        is_predicted: Whether only check mode has left its certificate or its first CRL missing.
+        is_changing: Whether check mode predicts a new CRL.
+        problem: Why its certificate or its current key's CRL is missing.
+    """
+
+    chains: list[str] = field(default_factory=list)
+    crls: list[str] = field(default_factory=list)
+    banned: list[str] = field(default_factory=list)
+    is_stored: bool = False
+    is_excluded: bool = False
+    is_predicted: bool = False
+    is_changing: bool = False
+    problem: ErrorRow | None = None
+
+
+@dataclass(frozen=True)
+class Visit:
+    """The access to one CA. ``read`` returns its files, and ``renew`` signs its missing or due CRLs."""
+
+    ca: InventoryCa
+    vault: Vault | None
+    check_mode: bool
+    read: Callable[[], CaCopy]
+    renew: Callable[[], TaskResult] | None
+
+
+def claim(topic: str, lockstep: bool) -> bool:
+    """Return whether the caller must ask a CA. Without lockstep, it cannot wait for another host's answer."""
+    if not lockstep:
+        return not run_notes.read(topic)
+    with run_logins.get_memory().locked(canonical.hash_bytes(topic.encode())):
+        if run_notes.read(f"claim {topic}"):
+            return False
+        run_notes.add(f"claim {topic}", "claimed")
+    return True
+
+
+def read(topic: str) -> CaReport:
+    """Return the answer that a host has noted."""
+    noted = run_notes.read(topic)
+    if noted:
+        return CaReport(**json.loads(noted.pop()))
+    message = "the task that asks it has failed; correct the error above, and run again"
+    return CaReport(problem={"class": StateError.__name__, "message": message})
+
+
+def gather(visit: Visit, topic: str) -> TaskResult:
+    """Ask a CA, note its report, and return the task's result. Each member reports a problem for itself."""
+    result: TaskResult = {"changed": False, "results": [], "warnings": []}
+    ca = visit.ca
+    if visit.vault and ca.host and standing.find_out_of_service(visit.vault, [ca.host]):
+        message = "its host is compromised or retired; replace that CA in the inventory"
+        report = CaReport(is_excluded=True, problem={"class": StateError.__name__, "message": message})
+        result["warnings"].append(f"Members get nothing from {ca.describe()}: {message}")
+    else:
+        try:
+            report = _ask(visit, result)
+        except KeyopsError as error:
+            report = _report_absence(visit, Failure.of_error(error).build_row())
+    run_notes.add(topic, json.dumps(asdict(report)))
+    return result
+
+
+def _ask(visit: Visit, result: TaskResult) -> CaReport:
+    """Return the report of a CA after its CRLs are renewed, and add the changes and warnings to ``result``."""
+    copy = visit.read()
+    report = _build_report(copy, visit.vault)
+    if visit.renew is None or _read_key_id(copy.certificate) in report.banned:
+        return report
+    try:
+        if not copy.next_update:
+            _require_first_crl(copy, visit.vault)
+        renewed = visit.renew()
+    except KeyopsError as error:
+        if copy.next_update:
+            result["warnings"].append(f"The CRL of {visit.ca.describe()} was not renewed: {error}")
+        else:
+            report.problem = Failure.of_error(error).build_row()
+        return report
+
+    result["changed"] = bool(renewed.get("changed"))
+    warnings = renewed.get("warnings") or []
+    if not copy.next_update:  # the warning of new records passes through the filter for keys that this run generated
+        warnings = new_ca_keys.warn_of_new_records({"key_id": _read_key_id(copy.certificate), "warnings": warnings})
+    result["warnings"] += warnings
+    if visit.check_mode:
+        report.is_changing = result["changed"]
+    elif result["changed"]:
+        report = _build_report(visit.read(), visit.vault)
+    return report
+
+
+def _require_first_crl(copy: CaCopy, vault: Vault | None) -> None:
+    """Raise StateError if a CA without a CRL has had one, since an empty CRL would undo its revocations."""
+    if vault and any(dates["next_update"] for dates in observed_cas.read_all(vault, [copy.id]).values()):
+        raise StateError(
+            "its CRL is missing, although it has had one. Restore its records, or name them in its issuer; if they are "
+            "lost, sign a new CRL with the module revoked_certificates"
+        )
+
+
+def _report_absence(visit: Visit, problem: ErrorRow) -> CaReport:
+    ca = visit.ca
+    if problem["class"] not in absent_cas.ERRORS:
+        return CaReport(problem=problem)
+    is_offline = ca.options.get("offline")
+    if is_offline or not ca.is_issuer:  # only an issuer can declare a CA offline
+        copy = ca_copies.read(visit.vault, ca.host, ca.options["key"])
+        if copy and copy.is_offline:
+            report = _build_report(copy, visit.vault)
+            report.is_stored = True
+            return report
+
+    is_new = problem["class"] == FileMissing.__name__ and ca.item_host is not None
+    remedy = absent_cas.OPTION_HINT
+    if is_new:
+        remedy = f"Run provision for {ca.item_host}, or restore that file"
+    elif is_offline:
+        remedy = f"keyops_vault has no copy of it. {absent_cas.NEEDED}, and run rotate"
+    problem["message"] = f"{problem['message'].rstrip().rstrip('.')}. {remedy}"
+    return CaReport(problem=problem, is_predicted=is_new and visit.check_mode)
+
+
+def _build_report(copy: CaCopy, vault: Vault | None) -> CaReport:
+    pairs = {_read_key_id(pair["certificate"]): pair for pair in copy.crls}
+    current = _read_key_id(copy.certificate)
+    banned = standing.find_banned(vault, [current, *pairs])
+    report = CaReport(chains=[copy.certificate], banned=sorted(banned))
+    for key_id, pair in pairs.items():
+        if key_id in banned:
+            continue
+        report.crls.append(pair["crl"])
+        if key_id != current:
+            report.chains.append(pair["certificate"])
+    return report
+
+
+def _read_key_id(chain: str) -> str:
+    return trusted_cas.read_key_id(trusted_cas.load([chain])[0])
