@@ -165,6 +165,8 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     if params.get("offline"):
         extra["ca_copy"] = ca_copy.build(params, ca, warnings)
 
+    if has_new_crl:
+        extra["ca_dates"] = crl_dates.describe(ca, records)
     if creation_warnings:
         extra["new_records"] = protocol.NewRecords(key_id=ca.key_id, warnings=creation_warnings)
         extra["started_records"] = [crl_dates.describe_new_records(ca, records)]

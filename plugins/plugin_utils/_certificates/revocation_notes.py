@@ -73,7 +73,7 @@ def call_ca(
 
 
 def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool) -> list[str]:
-    """Move what a revocation's result has about the CA's records and dates to the vault, and return warnings."""
+    """Move what a CA's result has about its records and dates to the vault, and return warnings."""
     warnings = lost_records.check(vault, result.pop("started_records", None), check_mode)
     all_dates = [result.pop("ca_dates", None)]
     former_dates = result.pop("former_dates", None)

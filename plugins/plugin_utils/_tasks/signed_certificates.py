@@ -25,7 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     absent_cas,
     issuer_settings,
-    lost_records,
     new_ca_keys,
     revocation_notes,
 )
@@ -99,6 +98,6 @@ def _sign(task: ControllerTask[protocol.Options], csrs: Sequence[str]) -> TaskRe
     if not task.check_mode:
         warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
 
-    warnings += lost_records.check(task.vault, result.pop("started_records", None), task.check_mode)
+    warnings += revocation_notes.record_reply(task.vault, result, task.check_mode)
     warnings += new_ca_keys.warn_of_new_records(result.pop("new_records", None))
     return add_warnings(result, warnings)

@@ -46,7 +46,7 @@ def test_a_fleet_with_only_signing_keys_misses_its_rotations(simulation, is_ca_o
     world.is_ca_on_controller = is_ca_on_controller
     world.variables["keyops_recovery_groups"] = []
     host = provision(simulation, "api")
-    assert read_summary(simulation)["cas"][0]["crl_state"] == ("valid" if is_ca_on_controller else "unknown")
+    assert read_summary(simulation)["cas"][0]["crl_state"] == "valid"
     simulation.run(Run("rotate"))
 
     host.is_reachable = False

@@ -169,6 +169,10 @@ def test_the_audit_reports_an_expiring_crl(site, monkeypatch):
     screen = site.play("audit").screen
     assert "KL053" not in screen and "KL054" not in screen
 
+    pass_time(monkeypatch, 31)
+    site.recertify()  # an issuance also signs a due CRL
+    assert "KL053" not in site.play("audit").screen
+
 
 def test_a_former_key_on_a_token_revokes_until_it_is_removed(tmp_path):
     bench = TokenSite(tmp_path)

@@ -33,7 +33,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import n
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     absent_cas,
     issuer_settings,
-    lost_records,
     new_ca_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import (
@@ -111,8 +110,7 @@ class AuthorityIssuer(Issuer):
         )
         if isinstance(outcome, FlowResult):
             creation_warnings = new_ca_keys.warn_of_new_records(outcome.extra.get("new_records"))
-            started = outcome.extra.get("started_records")
-            creation_warnings += lost_records.check(context.vault, started, context.check_mode)
+            creation_warnings += revocation_notes.record_reply(context.vault, dict(outcome.extra), context.check_mode)
             return {"results": outcome.results, "warnings": creation_warnings + outcome.warnings}
         return {**outcome, "msg": f"{issuer_settings.describe_ca(params)} cannot sign: {outcome['msg']}"}
 
