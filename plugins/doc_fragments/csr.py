@@ -85,6 +85,27 @@ options:
           - Whether to request a CA certificate (C(CA:TRUE)). Only for keys with the usage V(certificate_signing).
         type: bool
         default: false
+      path_length:
+        description: For a CA, how many levels of CAs may be below it. With V(0), it cannot certify another CA.
+        type: int
+        version_added: 1.3.0
+      name_constraints:
+        description:
+          - For a CA, the names that it may certify, such as C(example.com) with its subdomains, C(10.0.0.0/8),
+            C(@example.com) and C(URI:example.com). A type of name that neither list has is not limited.
+        type: dict
+        version_added: 1.3.0
+        suboptions:
+          permitted:
+            description: A name must match one of the entries of its type, if there are any.
+            type: list
+            elements: str
+            default: []
+          excluded:
+            description: A name must match none of these.
+            type: list
+            elements: str
+            default: []
       tls_feature:
         description:
           - Values of the TLS Feature extension. Clients reject a server that does not provide these features.

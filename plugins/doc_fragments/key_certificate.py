@@ -133,6 +133,27 @@ options:
         description: Whether the CSR is for a CA certificate.
         type: bool
         default: false
+      path_length:
+        description: For a CA, how many levels of CAs may be below it. With V(0), it cannot certify another CA.
+        type: int
+        version_added: 1.3.0
+      name_constraints:
+        description:
+          - For a CA, the names that it may certify, such as C(example.com) with its subdomains, C(10.0.0.0/8),
+            C(@example.com) and C(URI:example.com). A type of name that neither list has is not limited.
+        type: dict
+        version_added: 1.3.0
+        suboptions:
+          permitted:
+            description: A name must match one of the entries of its type, if there are any.
+            type: list
+            elements: str
+            default: []
+          excluded:
+            description: A name must match none of these.
+            type: list
+            elements: str
+            default: []
       tls_feature:
         description: The expected values of the TLS Feature extension.
         type: list

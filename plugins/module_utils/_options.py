@@ -235,9 +235,22 @@ CSR_CONTENT = {
     },
 }
 
+#: What a CA's certificate lets it issue.
+CA_LIMITS: ArgumentSpec = {
+    "path_length": {"type": "int"},
+    "name_constraints": {
+        "type": "dict",
+        "options": {
+            "permitted": {"type": "list", "elements": "str", "default": []},
+            "excluded": {"type": "list", "elements": "str", "default": []},
+        },
+    },
+}
+
 #: The content of a CSR, including the options that only signing keys have.
 SIGNING_CSR_CONTENT = {
     **CSR_CONTENT,
+    **CA_LIMITS,
     "certificate_authority": {"type": "bool", "default": False},
     "tls_feature": {
         "type": "list",

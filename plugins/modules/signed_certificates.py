@@ -27,6 +27,25 @@ options:
     type: list
     elements: str
     required: true
+  purpose:
+    description:
+      - What the certificates are for, if the CSRs do not state it. It sets the extended key usage, and the key usage of
+        a CSR that has none. A CSR for a CA, or with a key usage that contradicts it, is refused.
+      - Only V(tls_server) and V(tls_client) can be combined.
+    type: list
+    elements: str
+    choices: [tls_server, tls_client, smime_encryption, smime_signing, code_signing]
+    default: []
+    version_added: 1.3.0
+  names:
+    description:
+      - With O(purpose), the host names, IP addresses or email addresses for every certificate of this task. They
+        replace the subject alternative names of the CSRs, but not their subjects.
+      - By default, a server's CSR without alternative names gets its common name.
+    type: list
+    elements: str
+    default: []
+    version_added: 1.3.0
   days:
     description: Validity period of the certificates in days. It is limited by the expiry of the CA certificate.
     type: int
@@ -154,6 +173,13 @@ ARGUMENT_SPEC = {
     **_options.SIGNING_CA,
     **_options.VAULT,
     **_options.POLICY,
+    "purpose": {
+        "type": "list",
+        "elements": "str",
+        "choices": ["tls_server", "tls_client", "smime_encryption", "smime_signing", "code_signing"],
+        "default": [],
+    },
+    "names": {"type": "list", "elements": "str", "default": []},
     "possession_verified": {"type": "bool", "default": False},
     "renewals": {"type": "list", "elements": "str", "default": []},
 }

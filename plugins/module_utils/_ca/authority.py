@@ -20,7 +20,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_paths, name_constraints
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_paths, foreign_csrs, name_constraints
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     IssuerRefused,
@@ -167,18 +167,21 @@ class CertificateAuthority:
         days: int,
         url_extensions: Sequence[x509.ExtensionType] = (),
         possession_verified: bool = False,
+        supplement: foreign_csrs.Supplement | None = None,
     ) -> tuple[str, x509.CertificateBuilder]:
         """Validate a CSR, and return its key ID and the unsigned certificate, valid for at most ``days`` days.
 
         Args:
             url_extensions: The CRL distribution points and authority information access extensions to add.
             possession_verified: Whether the caller has challenged the key, if it is of a type that cannot sign.
+            supplement: The purpose and names that the operator gives the certificate.
 
         Raises:
             IssuerRefused: The CSR is invalid, or exceeds the CA's limits.
         """
-        csr, content = _parse_csr(csr_pem, self._allowed_extensions, possession_verified)
-        self._check_constraints(csr, content)
+        csr, content = _parse_csr(csr_pem, self._allowed_extensions, possession_verified, supplement)
+        extensions = foreign_csrs.list_extensions(csr, content) if supplement else list(csr.extensions)
+        self._check_constraints(extensions, content)
 
         not_before, not_after = compute_validity(days, self)
         builder = x509.CertificateBuilder(
@@ -191,11 +194,13 @@ class CertificateAuthority:
         ca_extensions = [subject_key_identifier, self.build_key_identifier(), *url_extensions]
         replaced_oids = [value.oid for value in ca_extensions]
         replaced_oids.append(x509.BasicConstraints.oid)
-        for extension in csr.extensions:
+        for extension in extensions:
             if extension.oid not in replaced_oids:
                 builder = builder.add_extension(extension.value, extension.critical)
 
-        path_length = self._find_path_length() if content.certificate_authority else None
+        path_length = content.path_length
+        if content.certificate_authority and path_length is None:
+            path_length = self._find_path_length()
         builder = builder.add_extension(
             x509.BasicConstraints(content.certificate_authority, path_length), critical=True
         )
@@ -203,14 +208,18 @@ class CertificateAuthority:
             builder = builder.add_extension(value, critical=False)
         return content.key_id, builder
 
-    def _check_constraints(self, csr: x509.CertificateSigningRequest, content: csr_profiles.Content) -> None:
+    def _check_constraints(self, extensions: Sequence[x509.Extension[Any]], content: csr_profiles.Content) -> None:
         """Raise IssuerRefused if a CSR violates the chain's path length, name constraints or extended key usages."""
         path_length = self._find_path_length()
         if content.certificate_authority and path_length is not None and path_length < 0:
             raise IssuerRefused("the CA's path length constraint forbids issuing CA certificates")
+        if path_length is not None and content.path_length is not None and content.path_length > path_length:
+            remedy = offer(f"set path_length to at most {path_length}", "correct")
+            raise IssuerRefused(f"the CA's own path length does not permit {content.path_length}; {remedy}")
 
-        alt_names = _get_extension(csr, x509.SubjectAlternativeName)
-        names = name_constraints.list_constrained_names(csr.subject, list(alt_names or ()))
+        values = {extension.oid: extension.value for extension in extensions}
+        alt_names = values.get(x509.SubjectAlternativeName.oid)
+        names = name_constraints.list_constrained_names(content.subject, list(alt_names or ()))
         for certificate in self.chain:
             constraints = _get_extension(certificate, x509.NameConstraints)
             if constraints:
@@ -343,7 +352,10 @@ def _parse_chain(content: bytes) -> tuple[x509.Certificate, ...]:
 
 
 def _parse_csr(
-    csr_pem: str, allowed_extensions: Sequence[str], possession_verified: bool
+    csr_pem: str,
+    allowed_extensions: Sequence[str],
+    possession_verified: bool,
+    supplement: foreign_csrs.Supplement | None,
 ) -> tuple[x509.CertificateSigningRequest, csr_profiles.Content]:
     """Parse a PEM CSR, and return it together with a summary of its key ID and requested contents.
 
@@ -358,6 +370,8 @@ def _parse_csr(
         verified = csr_profiles.is_valid(csr)
         unknown = []
         for extension in csr.extensions:
+            if content.certificate_authority and isinstance(extension.value, x509.NameConstraints):
+                continue  # they can only narrow those of the chain
             oid = extension.oid.dotted_string
             if type(extension.value).__name__ not in _KNOWN_EXTENSIONS and oid not in allowed_extensions:
                 unknown.append(oid)
@@ -380,6 +394,10 @@ def _parse_csr(
     if unknown:
         raise IssuerRefused(f"it requests the extension {unknown[0]}, which is not listed in extensions")
     has_critical_names = (x509.SubjectAlternativeName.oid.dotted_string, True) in content.extensions
+    if supplement:
+        completed = foreign_csrs.complete(content, algorithm, supplement)
+        has_critical_names = has_critical_names or completed.alt_names != content.alt_names
+        content = completed
     if not list(csr.subject) and not (content.alt_names and has_critical_names):
         raise IssuerRefused(
             "it has an empty subject and no critical subject alternative name, which Java rejects (RFC 5280 section "
@@ -387,7 +405,8 @@ def _parse_csr(
         )
     if not content.key_usage:
         raise IssuerRefused(
-            "it has no key usage, so the certificate would allow every use; create it with the module csr"
+            "it has no key usage, so the certificate would allow every use; create it with the module csr, or set "
+            "the option purpose of signed_certificates"
         )
     if "keyCertSign" in content.key_usage and not content.certificate_authority:
         raise IssuerRefused(

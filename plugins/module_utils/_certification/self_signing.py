@@ -3,6 +3,7 @@
 
 """Have a signing key, in any store, sign its own certificate.
 
+- A CSR can change the constraints of a root, but cannot remove them.
 - The certificate has the content of a CSR that this key has signed. A nonsigning key never signs one.
 - A renewed root keeps its subject, key identifier and constraints, so that what it has issued stays valid.
 - It keeps its serial number only if its own authority key identifier names that, as its certificates then do too.
@@ -26,7 +27,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    ca_limits,
+    csr_profiles,
+    external_csr,
+    usages,
+)
 
 try:
     from cryptography import x509
@@ -63,7 +69,10 @@ def issue(
     csr = csr_profiles.load(csr_pem.encode())
     subject = csr.subject
     extensions = {extension.oid: (extension.value, extension.critical) for extension in csr.extensions}
-    extensions[x509.BasicConstraints.oid] = (x509.BasicConstraints(content.certificate_authority, None), True)
+    extensions[x509.BasicConstraints.oid] = (
+        x509.BasicConstraints(content.certificate_authority, content.path_length),
+        True,
+    )
     extensions[x509.SubjectKeyIdentifier.oid] = (x509.SubjectKeyIdentifier.from_public_key(csr.public_key()), False)
     kept_identifier = None
     if content.certificate_authority and current_der:
@@ -72,7 +81,7 @@ def issue(
             if _is_ca(current):
                 subject = _keep_subject(current.subject, subject)
                 kept_identifier = _find_identifier_with_serial(current)
-                extensions.update(_read_lasting_extensions(current))
+                extensions.update(_read_lasting_extensions(current, content))
 
     identifier, _critical = extensions[x509.SubjectKeyIdentifier.oid]
     own_identifier = kept_identifier or x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
@@ -133,10 +142,15 @@ def _keep_subject(current: x509.Name, requested: x509.Name) -> x509.Name:
     return current
 
 
-def _read_lasting_extensions(root: x509.Certificate) -> dict[x509.ObjectIdentifier, tuple[Any, bool]]:
+def _read_lasting_extensions(
+    root: x509.Certificate, requested: csr_profiles.Content
+) -> dict[x509.ObjectIdentifier, tuple[Any, bool]]:
     """Return the value and critical flag of each extension that a root keeps. Another tool may have chosen them."""
+    new_limits = requested.describe()["extensions"].keys() & {ca_limits.BASIC_CONSTRAINTS, ca_limits.NAME_CONSTRAINTS}
     extensions = {}
     for extension in root.extensions:
+        if extension.oid.dotted_string in new_limits:
+            continue
         if isinstance(extension.value, (x509.SubjectKeyIdentifier, x509.BasicConstraints, x509.NameConstraints)):
             extensions[extension.oid] = (extension.value, extension.critical)
     return extensions

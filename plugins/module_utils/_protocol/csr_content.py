@@ -30,7 +30,21 @@ class RequestOptions(NameOptions):
     extensions: list[ExtensionOption]
 
 
-class SignerRequestOptions(RequestOptions):
+class NameConstraintsOption(TypedDict):
+    """The option ``name_constraints``."""
+
+    permitted: list[str]
+    excluded: list[str]
+
+
+class LimitOptions(TypedDict, total=False):
+    """The limits of a CA (``_options.CA_LIMITS``)."""
+
+    path_length: int | None
+    name_constraints: NameConstraintsOption | None
+
+
+class SignerRequestOptions(RequestOptions, LimitOptions):
     """The CSR options for a signing key (``_options.SIGNING_CSR_CONTENT``)."""
 
     certificate_authority: bool
@@ -43,7 +57,7 @@ class ContentOptions(SignerRequestOptions):
     challenge_password: str | None
 
 
-class _OptionalContent(TypedDict, total=False):
+class _OptionalContent(LimitOptions, total=False):
     extensions: list[ExtensionOption]
     tls_feature: list[str]
     challenge_password: str | None

@@ -31,6 +31,8 @@ class Options(CaOptions, UrlOptions, PolicyOptions):
     on_refusal: str
     possession_verified: bool
     renewals: list[str]
+    purpose: list[str]
+    names: list[str]
 
 
 class CaKeyFacts(TypedDict):

@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
     ca_copy,
     ca_settings,
     crl_dates,
+    foreign_csrs,
     former_keys,
     revocation_index,
 )
@@ -179,11 +180,15 @@ def _prepare_certificates(
     """Validate the CSRs. Return the certificates to sign and the refusal messages, both by the CSR's index."""
     url_extensions = build_url_extensions(params, ca.key_id)
     possession_verified = params.get("possession_verified", False)
+    purposes = params.get("purpose")
+    supplement = foreign_csrs.Supplement(purposes, params["names"]) if purposes else None
     builders = {}
     errors = {}
     for index, csr_pem in enumerate(params["requests"]):
         try:
-            key_id, builder = ca.prepare_certificate(csr_pem, params["days"], url_extensions, possession_verified)
+            key_id, builder = ca.prepare_certificate(
+                csr_pem, params["days"], url_extensions, possession_verified, supplement
+            )
             compromise_time = revocations.find_compromise_time(key_id)
             if compromise_time is not None:
                 remedy = offer("replace the key", "replace_key", key_id=key_id)

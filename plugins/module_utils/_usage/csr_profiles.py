@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import ipaddress
 import re
-import unicodedata
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -27,13 +26,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import cert
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
     ContentFacts,
     ContentOptions,
+    LimitOptions,
     NameOptions,
     PartialContentOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     additional_extensions,
     alternative_names,
+    ca_limits,
     challenge_passwords,
+    host_names,
     subjects,
     unsigned_csr,
     usages,
@@ -70,6 +72,7 @@ class Content:
         signature_hash: The name of the hash, or None for EdDSA and ML-DSA.
         other_extensions: All other extensions with their values, sorted.
         challenge_password: A secret, which ``describe`` omits.
+        path_length: The number of CAs that may follow this one in a chain; None for any.
     """
 
     key_id: str
@@ -82,6 +85,7 @@ class Content:
     signature_hash: str | None
     other_extensions: tuple[Extension, ...] = ()
     challenge_password: bytes | None = field(default=None, repr=False)
+    path_length: int | None = None
 
     @property
     def is_for_time_stamps(self) -> bool:
@@ -90,6 +94,10 @@ class Content:
 
     def describe(self) -> ContentFacts:
         """Return the CSR's key ID, names, usages and extensions for task results and diffs, without secrets."""
+        extensions = {extension.oid: extension.value for extension in self.other_extensions}
+        # Hosts store a digest of these facts, so a new member would cause every certificate to be replaced.
+        if self.path_length is not None:
+            extensions[_BASIC_CONSTRAINTS] = ca_limits.encode_path_length(self.path_length)
         return {
             "key_id": self.key_id,
             "subject": self.subject.rfc4514_string(),
@@ -97,7 +105,7 @@ class Content:
             "key_usage": list(self.key_usage),
             "extended_key_usage": [usages.format_extended_key_usage(oid) for oid in self.purposes],
             "certificate_authority": self.certificate_authority,
-            "extensions": {extension.oid: extension.value for extension in self.other_extensions},
+            "extensions": extensions,
         }
 
 
@@ -121,7 +129,7 @@ def build_desired_content(
     subject, alt_names = parse_names(item)
     purposes = usages.list_extended_key_usages(usage, item["extended_key_usage"])
     if not alt_names:
-        alt_names = _derive_host_names(subject) if _SERVER_AUTH in purposes else _derive_email_names(subject)
+        alt_names = derive_alt_names(subject, purposes)
 
     is_time_stamping = _TIME_STAMPING in purposes and usage != "certificate_signing"
     if is_time_stamping and len(purposes) > 1:
@@ -144,7 +152,10 @@ def build_desired_content(
         extensions.add((_EXTENDED_KEY_USAGE, is_time_stamping))
     if item["certificate_authority"]:
         extensions.add((_BASIC_CONSTRAINTS, True))
-    additional = additional_extensions.read(item, usage)
+    for name in ("path_length", "name_constraints"):
+        if item.get(name) is not None and not item["certificate_authority"]:
+            raise OptionError(f"{name}: it needs purpose: ca or certificate_authority: true; set that, or omit it")
+    additional = _add_name_constraints(additional_extensions.read(item, usage), item)
     for extension in additional:
         extensions.add((extension.oid, extension.critical))
 
@@ -159,7 +170,17 @@ def build_desired_content(
         signature_hash=_algorithms.choose_signature_hash(algorithm),
         other_extensions=additional,
         challenge_password=challenge_passwords.read_option(item.get("challenge_password")),
+        path_length=ca_limits.read_path_length(item),
     )
+
+
+def _add_name_constraints(extensions: tuple[Extension, ...], item: LimitOptions) -> tuple[Extension, ...]:
+    constraints = ca_limits.read_name_constraints(item)
+    if constraints is None:
+        return extensions
+    if any(extension.oid == constraints.oid for extension in extensions):
+        raise OptionError(f"name_constraints: extensions has them too; remove {constraints.oid} there")
+    return tuple(sorted((*extensions, constraints)))
 
 
 def omit_derived_emails(content: Content, item: NameOptions) -> Content:
@@ -171,6 +192,11 @@ def omit_derived_emails(content: Content, item: NameOptions) -> Content:
     if item["subject_alt_name"] or _SERVER_AUTH in content.purposes:
         return content
     return replace(content, alt_names=(), extensions=content.extensions - {(_SUBJECT_ALT_NAME, False)})
+
+
+def derive_alt_names(subject: x509.Name, purposes: Sequence[str]) -> tuple[str, ...]:
+    """Return the alternative names that a subject implies for these extended key usages."""
+    return _derive_host_names(subject) if _SERVER_AUTH in purposes else _derive_email_names(subject)
 
 
 def _derive_email_names(subject: x509.Name) -> tuple[str, ...]:
@@ -198,28 +224,12 @@ def derive_host_name(common_name: str) -> str | None:
 
     It has the form that clients compare (RFC 9525 section 6): lower case, A-labels, and no trailing dot.
     """
-    name = encode_host_name(common_name)
+    name = host_names.encode_host_name(common_name)
     try:
         return f"IP:{ipaddress.ip_address(name.strip('[]').partition('%')[0])}"
     except ValueError:
         is_host_name = alternative_names.DNS_NAME.fullmatch(name) and re.search(r"\.[^.]*[a-z]", name)
         return f"DNS:{name}" if is_host_name and len(name) <= 253 else None
-
-
-def encode_host_name(text: str) -> str:
-    """Return a host name in lower case, with A-labels and without a trailing dot. It is not validated."""
-    # Python's codec "idna" maps a sharp s to "ss", unlike clients (IDNA2008). str.lower would add a final sigma.
-    lowered = "".join(character.lower() for character in unicodedata.normalize("NFKC", text))
-    labels = lowered.replace("\u3002", ".").removesuffix(".").split(".")
-    return ".".join(_encode_label(label) for label in labels)
-
-
-def _encode_label(label: str) -> str:
-    """Return the A-label for a label of letters, marks, digits and hyphens (RFC 5890), and any other unchanged."""
-    categories = {unicodedata.category(character)[0] for character in label.replace("-", "")}
-    if label.isascii() or not categories <= {"L", "M", "N"}:
-        return label
-    return "xn--" + label.encode("punycode").decode("ascii")
 
 
 def write(content: Content, private_key: Any) -> bytes:
@@ -237,7 +247,7 @@ def prepare_builder(content: Content) -> Any:
     """Return cryptography's CSR builder with the subject and extensions set."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(content.subject)
     critical = dict(content.extensions)
-    builder = builder.add_extension(_build_key_usage(content.key_usage), critical[_KEY_USAGE])
+    builder = builder.add_extension(build_key_usage(content.key_usage), critical[_KEY_USAGE])
     if content.alt_names:
         alt_names = [alternative_names.parse(text) for text in content.alt_names]
         builder = builder.add_extension(x509.SubjectAlternativeName(alt_names), critical[_SUBJECT_ALT_NAME])
@@ -245,7 +255,7 @@ def prepare_builder(content: Content) -> Any:
         purposes = [x509.ObjectIdentifier(oid) for oid in content.purposes]
         builder = builder.add_extension(x509.ExtendedKeyUsage(purposes), critical[_EXTENDED_KEY_USAGE])
     if content.certificate_authority:
-        builder = builder.add_extension(x509.BasicConstraints(True, None), critical[_BASIC_CONSTRAINTS])
+        builder = builder.add_extension(x509.BasicConstraints(True, content.path_length), critical[_BASIC_CONSTRAINTS])
     for extension in content.other_extensions:
         value = x509.UnrecognizedExtension(x509.ObjectIdentifier(extension.oid), bytes.fromhex(extension.value))
         builder = builder.add_extension(value, extension.critical)
@@ -307,8 +317,6 @@ def extract_content(csr: x509.CertificateSigningRequest) -> Content:
     purposes = tuple(oid.dotted_string for oid in values.get(_EXTENDED_KEY_USAGE, ()))
     constraints = values.get(_BASIC_CONSTRAINTS)
     is_ca = bool(constraints and constraints.ca)
-    if constraints and constraints != x509.BasicConstraints(is_ca, None):
-        raise ValueError("a path length constraint is never requested")
 
     hash_name = _read_hash_name(csr)
     key_id = identity.key_id_of_public_key(csr.public_key())
@@ -321,6 +329,7 @@ def extract_content(csr: x509.CertificateSigningRequest) -> Content:
         key_usage=key_usage,
         purposes=purposes,
         certificate_authority=is_ca,
+        path_length=constraints.path_length if constraints else None,
         extensions=frozenset(critical.items()),
         signature_hash=hash_name,
         other_extensions=additional,
@@ -376,7 +385,8 @@ _BIT_NAMES = {
 }
 
 
-def _build_key_usage(bits: Sequence[str]) -> x509.KeyUsage:
+def build_key_usage(bits: Sequence[str]) -> x509.KeyUsage:
+    """Return the extension with these bits, named as in RFC 5280."""
     flags = {attribute: bit in bits for bit, attribute in _BIT_NAMES.items()}
     return x509.KeyUsage(**flags)
 

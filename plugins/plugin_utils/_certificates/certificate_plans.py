@@ -27,7 +27,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_cer
     Row,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files, rotation_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued, server_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    client_limits,
+    due_dates,
+    issued,
+    server_names,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import (
     HostCsr,
     PredictedKey,
@@ -245,6 +250,8 @@ def validate_new_certificate(plan: CertificatePlan, policy: object) -> Certifica
         warnings = issued.validate(certificate, terms, item["certificate"])
         _subject, alt_names = certificate.names
         warnings += server_names.warn_of_bare_host_name(csr.content, csr.usage, alt_names, item["certificate"])
+        warnings += client_limits.list_warnings(certificate)
+        warnings += due_dates.warn_of_short_lifetime(item["certificate"], *certificate.validity)
     except Refusal as error:
         return replace(plan, refusal=error, refused_certificate=certificate)
     return replace(plan, new_certificate=certificate, warnings=plan.warnings + tuple(warnings))

@@ -29,7 +29,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_con
     SignerRequestOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import InspectionRow, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, unsigned_csr, usages
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    ca_limits,
+    csr_profiles,
+    unsigned_csr,
+    usages,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, placeholders, server_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import SubjectKey
@@ -114,6 +119,8 @@ def read_host_csr(item: KeyItem, inspection: InspectionRow, check_mode: bool, pr
         comparable = csr_profiles.omit_derived_emails(expected, item)
     if not item["subject_alt_name"] and content.alt_names != comparable.alt_names:
         comparable = server_names.restore_verbatim_names(comparable)
+    if content.subject in server_names.list_address_subjects(expected, item["issuer_id"]):
+        comparable = replace(comparable, subject=content.subject)
     expected_facts: Mapping[str, object] = comparable.describe()
     for name, actual in content.describe().items():
         if actual == expected_facts[name]:
@@ -227,7 +234,9 @@ def _is_placeholder(current: IssuedCertificate, csr: HostCsr | None, inspection:
 def _list_equivalent_csrs(csr: HostCsr, item: KeyItem) -> list[HostCsr]:
     """Return the CSR and, if its names are derived, the one that an earlier release created from the same options."""
     if item["subject_alt_name"]:
-        return [csr]
+        subjects = server_names.list_address_subjects(csr.content, item["issuer_id"])
+        earlier = [replace(csr.content, subject=subject) for subject in subjects]
+        return [csr, *(replace(csr, content=content) for content in earlier)]
     return [csr, replace(csr, content=server_names.restore_verbatim_names(csr.content))]
 
 
@@ -288,6 +297,13 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
     They concern a certificate that the library cannot parse; one that another tool installed, if its names or extended
     key usages differ from the CSR; a placeholder; and one from another CA than the configured one.
     """
+    unmet_limits = ca_limits.list_unmet(item, current.facts.der)
+    if unmet_limits:
+        yield (
+            f"{item['certificate']}: it lacks the declared {' and '.join(unmet_limits)}. With the issuer authority or "
+            "self_signed, run the playbook rotate; otherwise ask the CA for a certificate with these limits"
+        )
+
     parsing_problem = _find_parsing_problem(current)
     if parsing_problem:
         yield (

@@ -18,6 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 DEFAULT_AHEAD = datetime.timedelta(days=periods.DEFAULT_AHEAD_DAYS)
 #: A shorter lifetime is renewed halfway, so that one missed daily run is harmless.
 _SHORT_LIFETIME = datetime.timedelta(days=10)
+_HOUR = datetime.timedelta(hours=1)
+_DAY = datetime.timedelta(days=1)
 
 
 def compute_lead_time(
@@ -39,6 +41,31 @@ def compute_overdue_time(
 ) -> datetime.datetime:
     """Return the time by which a scheduled rotation should have renewed a validity period: halfway from due to end."""
     return end - compute_lead_time(start, end, ahead) / 2
+
+
+def warn_of_short_lifetime(name: str, start: datetime.datetime, end: datetime.datetime) -> list[str]:
+    """Return a warning if a new certificate can become due and expire between two daily runs."""
+    lead_time = compute_lead_time(start, end, DEFAULT_AHEAD)
+    if round(lead_time / _HOUR) * _HOUR >= _DAY:
+        return []
+    return [f"{name}: the certificate can expire between two daily runs. {_explain_schedule(lead_time)}"]
+
+
+def warn_of_expiry_before_next_run(
+    name: str, start: datetime.datetime, end: datetime.datetime, ahead: datetime.timedelta, now: datetime.datetime
+) -> list[str]:
+    """Return a warning if a certificate is not due yet, but expires within a day."""
+    lead_time = compute_lead_time(start, end, ahead)
+    if not lead_time < end - now <= _DAY:
+        return []
+    return [f"{name}: its certificate expires before the next daily run. {_explain_schedule(lead_time)}"]
+
+
+def _explain_schedule(lead_time: datetime.timedelta) -> str:
+    return (
+        f"It is due only in its last {lead_time / _HOUR:.2g} hours, so run rotate more often than that, or have the "
+        "CA issue for at least three days"
+    )
 
 
 def read_ahead(period: str, now: datetime.datetime) -> datetime.timedelta:

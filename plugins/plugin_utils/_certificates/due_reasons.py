@@ -81,6 +81,8 @@ def find_certificate_reasons(
         yield Reason(certificate.ca_change.value)
     elif certificate.ca_change is CaChange.OTHER_ROOT:
         yield Reason(certificate.ca_change.value, futility=_explain_kept_root(key_id))
+    if options.changed_limits:
+        yield Reason(f"its certificate lacks the declared {' and '.join(options.changed_limits)}")
     if certificate.is_restored:
         yield ROLLED_BACK
     if certificate.renew_after and certificate.renew_after <= criteria.now:

@@ -388,10 +388,10 @@ def _list_content_differences(certificate: IssuedCertificate, requested: Content
             changes.append(f"{verb} {describe.escape_for_display(', '.join(sorted(names)))}")
 
     values = certificate_parts.read(certificate.facts.der, tolerant=True).extensions or {}
-    for extension in requested.other_extensions:
-        if values.get(extension.oid, b"").hex() != extension.value:
-            verb = "changed" if extension.oid in values else "left out"
-            changes.append(f"{verb} the extension {extension.oid}")
+    for oid, value in requested.describe()["extensions"].items():
+        if values.get(oid, b"").hex() != value:
+            verb = "changed" if oid in values else "left out"
+            changes.append(f"{verb} the extension {oid}")
     return changes
 
 

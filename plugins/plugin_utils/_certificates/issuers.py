@@ -63,6 +63,18 @@ def get_issuer(item: Declaration, default: object) -> dict[str, Any] | None:
     return issuer
 
 
+def adapt_request(item: Declaration, issuer: Mapping[str, Any] | None) -> dict[str, Any]:
+    """Return an item's option ``request``, in which a subject from ``names`` is one that the issuer accepts."""
+    has_names = item.has_purpose and item.options.get("names") and not (item.has_unknown_names or item.mistake)
+    if not (has_names and issuer) or registry.load(issuer).accepts_address_as_common_name:
+        return dict(item.request)
+    # Not at the top: loading X.509 support takes about 50 ms.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import purpose_names
+
+    names = purpose_names.read(item.options["names"], item.options["purpose"][0])
+    return purpose_names.omit_address_from_subject(item.request, names)
+
+
 def validate_issuer(option: object, key: str) -> dict[str, Any]:
     """Return a copy of the option ``issuer``, or raise an OptionError that names ``key``, the key to certify."""
     issuer = registry.load(option, key)
@@ -87,7 +99,7 @@ def group_by_issuer(keys: Iterable[Declaration], default: object, passphrases: b
         issuer = get_issuer(key, default)
         if issuer is not None:
             group = _find_or_add_group(groups, issuer)
-            group["certificates"].append(_build_certificate_item(key, passphrases))
+            group["certificates"].append(_build_certificate_item(key, issuer, passphrases))
 
     for group in groups:
         group_issuer = registry.load({group["kind"]: group["settings"]})
@@ -110,13 +122,13 @@ def _find_or_add_group(groups: list[IssuerGroup], issuer: Mapping[str, Any]) -> 
     return group
 
 
-def _build_certificate_item(key: Declaration, with_passphrase: bool) -> dict[str, Any]:
+def _build_certificate_item(key: Declaration, issuer: Mapping[str, Any], with_passphrase: bool) -> dict[str, Any]:
     """Convert a key's inventory entry to the options with which the module key_certificate gets its certificate.
 
     They are the key's location and purpose, the certificate's path, and the CSR and renewal options, but not the CA's
     settings. The key's passphrase or PIN is included only if ``with_passphrase`` is set.
     """
-    csr_options = {name: value for name, value in key.request.items() if name in _CSR_OPTIONS}
+    csr_options = {name: value for name, value in adapt_request(key, issuer).items() if name in _CSR_OPTIONS}
     item: dict[str, Any] = {"key": key.options.get("key"), "certificate": key.choose_certificate_path(), **csr_options}
     if key.usage:
         item["usage"] = key.usage

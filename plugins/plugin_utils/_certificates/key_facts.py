@@ -33,6 +33,7 @@ class KeyOptions:
         issuer_not_after: The earliest expiry in that issuer's own chain, if it is known.
         replaces_placeholder: Whether a self-signed placeholder makes the key due, instead of causing a warning.
         is_ca: Whether provisioning reports the key as lost if it is missing, because it is a CA's.
+        changed_limits: The options that limit a CA, and differ from its certificate.
     """
 
     key: str
@@ -46,6 +47,7 @@ class KeyOptions:
     replaces_placeholder: bool = False
     is_ca: bool = False
     next_certificate: str | None = None
+    changed_limits: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -118,7 +118,8 @@ def _read_sign_response(response: ServerResponse, path: str, index: int) -> Mapp
             "issuer, or grant access with keyops_vault_pki_roles of the role vault"
         )
     if response.status == 400:
-        raise IssuerRefused(f"requests[{index}]: {path} refuses to sign it: {response.errors}")
+        remedy = _explain_key_type(path, str(response.errors))
+        raise IssuerRefused(f"requests[{index}]: {path} refuses to sign it: {response.errors}{remedy}")
     data = response.body.get("data")
     if response.status != 200 or not isinstance(data, Mapping) or not isinstance(data.get("certificate"), str):
         raise VaultError(
@@ -126,6 +127,17 @@ def _read_sign_response(response: ServerResponse, path: str, index: int) -> Mapp
             "and that the engine has an issuer"
         )
     return response.body
+
+
+def _explain_key_type(path: str, errors: str) -> str:
+    """Return the remedy if the role signs only another type of key, as a default role does; otherwise nothing."""
+    if "requires keys of type" not in errors:
+        return ""
+    mount, _sign, role = path.rpartition("/sign/")
+    return (
+        f". Have the server's administrator run 'bao patch {mount}/roles/{role} key_type=any key_bits=0' (with "
+        "HashiCorp Vault, 'vault patch'), and run again. Unlike write, patch keeps the role's other settings"
+    )
 
 
 def _build_row(data: Mapping[str, Any]) -> IssuedRow:

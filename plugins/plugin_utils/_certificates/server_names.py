@@ -78,6 +78,14 @@ def restore_verbatim_names(content: Content) -> Content:
     return replace(content, alt_names=tuple(sorted(set(filter(None, verbatim)))))
 
 
+def list_address_subjects(content: Content, issuer_id: str | None) -> list[x509.Name]:
+    """Return the subjects that release 1.2.0 may have given this CSR for ACME: an IP address as the common name."""
+    if not (issuer_id or "").startswith("acme "):
+        return []
+    addresses = [name.removeprefix("IP:") for name in content.alt_names if name.startswith("IP:")]
+    return [x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, address)]) for address in addresses]
+
+
 def _copy_host_name(common_name: str) -> str | None:
     try:
         return f"IP:{ipaddress.ip_address(common_name.partition('%')[0])}"

@@ -305,7 +305,7 @@ def _build_module_item(item: Declaration, module: str, consumed: set[str], defau
         options.pop(name, None)
 
     if module == "csr":
-        options.update(_derive_csr_options(item))
+        options.update(_derive_csr_options(item, issuer))
     elif module == "private_key":
         options.update(_derive_generation_options(item))
         if is_ca(item, issuer) and "place" not in item.options:  # a successor has certified nothing yet
@@ -328,7 +328,7 @@ def is_ca(item: Declaration, issuer: Mapping[str, Any] | None) -> bool:
     return item.usage == "certificate_signing" and (item.has_purpose or is_self_signed)
 
 
-def _derive_csr_options(item: Declaration) -> ModuleItem:
+def _derive_csr_options(item: Declaration, issuer: Mapping[str, Any] | None) -> ModuleItem:
     """Return a key's CSR settings (its option ``request``); raise OptionError if they lack names or a path."""
     if item.has_purpose and not item.request.get("subject") and not item.request.get("subject_alt_name"):
         raise OptionError(
@@ -336,7 +336,7 @@ def _derive_csr_options(item: Declaration) -> ModuleItem:
         )
     if not item.request.get("path"):
         raise OptionError(f"{item.key}: request: path is missing; set it, or the key's option certificate")
-    return dict(item.request)
+    return issuers.adapt_request(item, issuer)
 
 
 def _derive_generation_options(item: Declaration) -> ModuleItem:

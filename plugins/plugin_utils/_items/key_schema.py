@@ -405,6 +405,14 @@ class DeclaredKey(TypedDict, total=False):
         Option("More extensions, each with `oid`, `value` (hexadecimal DER) and `critical`.", ["csr"], "request"),
     ]
     certificate_authority: Annotated[bool, Option("Request a CA certificate.", ["csr"], "request")]
+    path_length: Annotated[
+        int,
+        Option("How many levels of CAs may be [below this CA](certificates.md#limits-of-a-ca).", ["csr"], "request"),
+    ]
+    name_constraints: Annotated[
+        dict[str, Any],
+        Option("The `permitted` and `excluded` [names of a CA](certificates.md#limits-of-a-ca).", ["csr"], "request"),
+    ]
     tls_feature: Annotated[list[str], Option("`[status_request]` requests OCSP Must-Staple.", ["csr"], "request")]
     challenge_password: Annotated[str, Option("The enrolment password for SCEP and NDES.", ["csr"], "request")]
     possession: Annotated[

@@ -13,11 +13,12 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import alternative_names, csr_profiles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import alternative_names, host_names
 
 #: ub-common-name (RFC 5280 appendix A.1). Some versions of cryptography count bytes.
 _MAX_COMMON_NAME_BYTES = 64
@@ -84,6 +85,18 @@ def build_subject(names: Sequence[Name]) -> dict[str, object]:
     )
 
 
+def omit_address_from_subject(request: Mapping[str, Any], names: Sequence[Name]) -> dict[str, Any]:
+    """Return the option ``request`` with a host name, or no subject, if an IP address is the derived common name."""
+    adapted = dict(request)
+    if request.get("subject") not in [{"CN": name.value} for name in names if name.kind == "IP"]:
+        return adapted
+    del adapted["subject"]
+    for name in names:
+        if name.kind == "DNS" and len(name.value) <= _MAX_COMMON_NAME_BYTES:
+            return {**adapted, "subject": {"CN": name.value}}
+    return adapted
+
+
 def _read_first(text: str, purpose: str) -> Name:
     """Parse the first name, which may be that of a person or an organization unless the key is a server's."""
     if purpose == "tls_server" or _split_prefix(text) or "@" in text or "://" in text:
@@ -109,7 +122,7 @@ def _parse(text: str) -> Name:
         )
 
     if name.kind == "DNS":
-        name = Name("DNS", csr_profiles.encode_host_name(name.value))
+        name = Name("DNS", host_names.encode_host_name(name.value))
     elif name.kind == "email":
         name = _parse_address(name.value) or name
     try:
@@ -138,7 +151,7 @@ def _parse_host(text: str) -> Name | None:
     try:
         return Name("IP", str(ipaddress.ip_address(text.strip("[]").partition("%")[0])))
     except ValueError:
-        host = csr_profiles.encode_host_name(text)
+        host = host_names.encode_host_name(text)
 
     labels = host.split(".")
     if not alternative_names.DNS_NAME.fullmatch(host) or len(host) > _MAX_HOST_NAME_LENGTH or "_" in host:

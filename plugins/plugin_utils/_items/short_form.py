@@ -4,7 +4,7 @@
 
 """Expand the short form of an item of ``keyops_keys`` (``purpose``, ``names``, no ``request.path``) to the long form.
 
-- ``expand`` is the only code that knows what a purpose means. Only declarations.py calls it.
+- ``expand`` is the only code that applies a purpose to an item. Only declarations.py calls it.
 - An explicit option wins, unless it contradicts the purpose.
 - Expanding an expanded item changes nothing. It keeps ``purpose``, as a list.
 - Only a CSR needs ``names``, so an item without them is expanded too.
@@ -13,37 +13,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.purpose_profiles import PROFILES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed, typed_values, unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import PURPOSES, DeclaredKey
 
-
-@dataclass(frozen=True)
-class _Profile:
-    """What a purpose stands for.
-
-    Attributes:
-        usages: The usages that serve it. The default is the first one that the key's algorithm has.
-        extended_key_usage: Its name and OID (RFC 5280 section 4.2.1.12), or nothing for a CA.
-    """
-
-    usages: tuple[str, ...]
-    extended_key_usage: tuple[str, ...]
-
-
-_PROFILES = {
-    "tls_server": _Profile(("authentication",), ("serverAuth", "1.3.6.1.5.5.7.3.1")),
-    "tls_client": _Profile(("authentication",), ("clientAuth", "1.3.6.1.5.5.7.3.2")),
-    "smime_encryption": _Profile(("key_transport", "key_agreement"), ("emailProtection", "1.3.6.1.5.5.7.3.4")),
-    "smime_signing": _Profile(("signature",), ("emailProtection", "1.3.6.1.5.5.7.3.4")),
-    "code_signing": _Profile(("signature",), ("codeSigning", "1.3.6.1.5.5.7.3.3")),
-    "ca": _Profile(("certificate_signing",), ()),
-}
 #: The only purposes that one key can combine.
 _TLS = ["tls_server", "tls_client"]
 #: The suffixes that ``.csr`` replaces. Any other may be part of a host name, and distinguish two keys.
@@ -80,7 +58,7 @@ def derive_certificate_path(csr_path: str, key: object) -> str:
 
 def _expand_purpose(item: Mapping[str, Any]) -> dict[str, Any]:
     """Return the options that follow from ``purpose`` and ``names``, with the explicit ones in their place."""
-    purposes = _read_purposes(item["purpose"])
+    purposes = read_purposes(item["purpose"])
     if str(item.get("format")).lower() == "age":
         raise OptionError("purpose: an age key has no certificate; remove purpose and set usage: key_agreement")
     usage = _choose_usage(item, purposes[0])
@@ -90,7 +68,7 @@ def _expand_purpose(item: Mapping[str, Any]) -> dict[str, Any]:
     return options
 
 
-def _read_purposes(value: object) -> list[str]:
+def read_purposes(value: object) -> list[str]:
     """Return the option ``purpose`` as a list in the standard spelling and order."""
     given = _read_choices("purpose", value, PURPOSES) if value else []
     purposes = [purpose for purpose in PURPOSES if purpose in given]
@@ -117,7 +95,7 @@ def _read_list(name: str, value: object, element: dict[str, Any]) -> list[Any]:
 
 def _choose_usage(item: Mapping[str, Any], purpose: str) -> str:
     """Return the key's usage, or raise OptionError if ``usage`` or ``algorithm`` contradicts the purpose."""
-    usages = list(_PROFILES[purpose].usages)
+    usages = list(PROFILES[purpose].usages)
     if item.get("usage"):
         declared = _read_choices("usage", [item["usage"]], _options.USAGES)[0]
         if declared not in usages:
@@ -146,7 +124,7 @@ def _build_request(item: Mapping[str, Any], purposes: list[str]) -> dict[str, An
     if purposes == ["ca"]:
         request.setdefault("certificate_authority", True)
     else:
-        request.setdefault("extended_key_usage", [_PROFILES[purpose].extended_key_usage[0] for purpose in purposes])
+        request.setdefault("extended_key_usage", [PROFILES[purpose].extended_key_usage[0] for purpose in purposes])
         _check_extended_key_usage(request["extended_key_usage"], purposes)
     _check_certificate_authority(request.get("certificate_authority", False), purposes[0])
 
@@ -167,8 +145,8 @@ def _build_request(item: Mapping[str, Any], purposes: list[str]) -> dict[str, An
 def _check_extended_key_usage(value: object, purposes: list[str]) -> None:
     """Raise OptionError if clients would reject the certificate for each of the key's purposes."""
     listed = set(_read_list("extended_key_usage", value, {"type": "str"}))
-    if listed and all(listed.isdisjoint(_PROFILES[purpose].extended_key_usage) for purpose in purposes):
-        needed = _PROFILES[purposes[0]].extended_key_usage[0]
+    if listed and all(listed.isdisjoint(PROFILES[purpose].extended_key_usage) for purpose in purposes):
+        needed = PROFILES[purposes[0]].extended_key_usage[0]
         raise OptionError(
             f"extended_key_usage: without {needed}, it contradicts purpose: {purposes[0]}; add that, or remove the "
             "option"

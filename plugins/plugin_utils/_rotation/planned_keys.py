@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import cer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     ca_lineages,
+    due_dates,
     known_revocations,
     placeholders,
 )
@@ -360,9 +361,14 @@ def _plan(
     if sharers:
         vault = replace(vault, using_hosts=sharers.using, former_hosts=sharers.replaced)
 
-    plan = key_plans.plan_key(key.options, _build_host_facts(key), vault, criteria)
+    host = _build_host_facts(key)
+    plan = key_plans.plan_key(key.options, host, vault, criteria)
     old = predecessor_plans.plan_predecessors(row, key.item, records, criteria)
     warnings = list(plan.warnings)
+    if host.certificate and not plan.describe_reasons():
+        warnings += due_dates.warn_of_expiry_before_next_run(
+            key.options.key, host.certificate.not_before, host.certificate.not_after, criteria.ahead, criteria.now
+        )
     if not (key.is_delivered or key.leaves_old_key):
         warnings.extend(predecessor_plans.list_warnings(row, records))
     return PlannedKey(

@@ -11,16 +11,19 @@ from functools import cached_property
 from typing import Any, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation, key_services, private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, GroupOption
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import LimitOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import ArchiveSettings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_limits
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys, derived_items
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.declared_keys import Warn
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
@@ -147,6 +150,19 @@ class RotationItems:
     def is_ca(self, key: str) -> bool:
         """Return whether a key is a CA's that is never generated again unasked."""
         return declared_keys.is_ca(self._considered[key], self.get_issuer(key))
+
+    def list_changed_limits(self, key: str, leaf: str | None) -> tuple[str, ...]:
+        """Return the limits of a CA that a renewal would change. ``leaf`` is its certificate as hexadecimal DER."""
+        request = self._considered[key].request
+        declared = {name: request[name] for name in _options.CA_LIMITS if name in request}
+        issuer = self.get_issuer(key) if declared else None
+        if not (leaf and issuer and registry.load(issuer).copies_ca_limits):
+            return ()
+        try:
+            limits, _warnings = validation.read(_options.CA_LIMITS, declared)
+            return tuple(ca_limits.list_unmet(cast(LimitOptions, limits), bytes.fromhex(leaf)))
+        except (OptionError, FormatError, ValueError):  # the renewal reports the cause, and stops only this key
+            return tuple(declared)
 
     def is_archived(self, key: str) -> bool:
         """Return whether a key and its successors are archived."""

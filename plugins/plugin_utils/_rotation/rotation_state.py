@@ -179,6 +179,7 @@ class RotationState:
             issuer_not_after=self.upkeep.not_after.get(key),
             replaces_placeholder=self.items.has_purpose(key),
             is_ca=self.items.is_ca(key),
+            changed_limits=self.items.list_changed_limits(key, row["leaf"]),
         )
         progress = self.progress.of(key)
         return InspectedKey(

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -24,10 +24,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     absent_cas,
+    client_limits,
     issuer_settings,
     new_ca_keys,
     revocation_notes,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import purpose_names, short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 
 
@@ -82,18 +84,36 @@ def _sign_renewals(task: ControllerTask[protocol.Options], refused_row: IssuedRo
     return {**result, "results": [rows_by_csr.get(csr, refused_row) for csr in csrs]}
 
 
+def _read_purpose_and_names(params: protocol.Options) -> tuple[list[str], list[str]]:
+    """Return the purposes and the subject alternative names in their normal form, or raise OptionError."""
+    purposes = short_form.read_purposes(params["purpose"]) if params["purpose"] else []
+    if not params["names"]:
+        return purposes, []
+    if not purposes:
+        raise OptionError("names: it needs a purpose; set one, such as purpose: tls_server")
+    names = purpose_names.read(params["names"], purposes[0])
+    if not purpose_names.list_alt_names(names[:1]):
+        raise OptionError(
+            f"names: {names[0].value!r} could only be in the subject, which comes from the CSR; remove it, or give a "
+            "host name the prefix DNS:"
+        )
+    return purposes, purpose_names.list_alt_names(names)
+
+
 def _sign(task: ControllerTask[protocol.Options], csrs: Sequence[str]) -> TaskResult:
     warnings: list[str] = []
+    purposes, names = _read_purpose_and_names(task.params)
     has_notes = task.vault is not None and key_notes.has_revocations(task.vault)
     digest = None if has_notes else ""
     reply = revocation_notes.call_ca(  # 2
-        lambda notes: task.call(protocol.SIGN, notes, requests=list(csrs), renewals=[]),
+        lambda notes: task.call(protocol.SIGN, notes, requests=list(csrs), renewals=[], purpose=purposes, names=names),
         task.vault,
         task.check_mode,
         warnings,
         digest,
     )
     result = dict(reply.raw)
+    warnings += client_limits.warn_of_signed(reply.results)
     reported_copy = result.pop("ca_copy", None)
     if not task.check_mode:
         warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)

@@ -24,8 +24,8 @@ argument_specs:
             C(verify), C(leaf), C(chain), C(fullchain), C(ca_file), C(crl_file), C(rotation_dir), C(reuse_key),
             C(old_keys), C(split_shared), C(pin), C(shared_hsm), C(unwrap), C(through_memory), C(certificate_on_token),
             C(accept_findings), C(extractable), C(certificates_path), C(path), C(subject), C(subject_alt_name),
-            C(extended_key_usage), C(extensions), C(certificate_authority), C(tls_feature), C(challenge_password),
-            C(possession), C(require_receipt).
+            C(extended_key_usage), C(extensions), C(certificate_authority), C(path_length), C(name_constraints),
+            C(tls_feature), C(challenge_password), C(possession), C(require_receipt).
         type: list
         elements: dict
         default: []

@@ -55,6 +55,7 @@ class AuthorityIssuer(Issuer):
     """Its settings are those of the module signed_certificates, and the CA's ``host``."""
 
     kind = "authority"
+    copies_ca_limits = True
     options: ClassVar[ArgumentSpec] = {**_SIGNING_OPTIONS, "host": {"type": "str"}}
     has_own_records = True
     relies_on_challenge = True

@@ -133,6 +133,10 @@ class Issuer(ABC):
 
     #: The member of the option ``issuer`` that selects this class.
     kind: ClassVar[str]
+    #: Whether a CA's certificate is known to get the path length and name constraints of its CSR.
+    copies_ca_limits: ClassVar[bool] = False
+    #: Whether a CSR's common name may be an IP address.
+    accepts_address_as_common_name: ClassVar[bool] = True
     #: The settings, as an Ansible argument spec.
     options: ClassVar[ArgumentSpec]
     #: Whether the issuer leaves each certificate in a file on the host, instead of returning it.

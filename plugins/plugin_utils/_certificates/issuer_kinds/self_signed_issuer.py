@@ -42,6 +42,7 @@ class SelfSignedIssuer(Issuer):
     """It needs no settings, so its name alone selects it."""
 
     kind = SELF_SIGNED
+    copies_ca_limits = True
     options: ClassVar[ArgumentSpec] = {"days": {"type": "int"}}
 
     def __init__(self, settings: object) -> None:

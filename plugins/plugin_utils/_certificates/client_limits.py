@@ -1,0 +1,61 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Warn of a new TLS server certificate that is valid, but that common clients reject.
+
+A warning names the certificate by its names. So it is the same when the certificate is signed and when it is installed,
+and Ansible shows it once.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+
+#: It also applies to private CAs (Apple's support article 103769).
+_APPLE_LIFETIME = datetime.timedelta(days=825)
+_REJECTING_CLIENTS = {"ed25519": "Browsers", "ed448": "Browsers", "ec-p521": "Chrome and Edge"}
+
+
+def list_warnings(certificate: issued.IssuedCertificate) -> list[str]:
+    """Return a warning for each limit of clients that a server's certificate exceeds."""
+    purposes = certificate.facts.extended_key_usage or ()
+    if certificate.description["ca"] or usages.EXTENDED_KEY_USAGES["serverAuth"] not in purposes:
+        return []
+    subject, alt_names = certificate.names
+    name = escape_controls(alt_names[0] if alt_names else subject)
+
+    warnings = []
+    start, end = certificate.validity
+    if end - start > _APPLE_LIFETIME:
+        warnings.append(
+            f"macOS and iOS reject the server certificate for {name}, because it lasts more than "
+            f"{_APPLE_LIFETIME.days} days. If they connect to it, lower the issuer's days, and replace it"
+        )
+    public_key = certificate_parts.read(certificate.facts.der, tolerant=True).public_key
+    algorithm = identity.read_algorithm_name(public_key)
+    if algorithm in _REJECTING_CLIENTS:
+        warnings.append(
+            f"{_REJECTING_CLIENTS[algorithm]} reject the server certificate for {name}, because its key is "
+            f"{algorithm}. If they connect to it, rotate to a key with algorithm: ec-p256"
+        )
+    return warnings
+
+
+def warn_of_signed(rows: Sequence[IssuedRow]) -> list[str]:
+    """Return the warnings for the certificates in a CA's result."""
+    warnings = []
+    for row in rows:
+        text = row.get("issued")
+        if text:
+            with contextlib.suppress(CertificateRefused):  # key_certificate reports an unreadable one
+                warnings += list_warnings(issued.read(text))
+    return warnings
