@@ -98,7 +98,7 @@ def find_certificate_reasons(
 def _explain_kept_root(key_id: str) -> str:
     return (
         "Clients may not trust that root yet, so the certificate stays until it is due. Once they do, run rotate "
-        f"with -e keyops_rotate_key_ids={key_id}"
+        f"with -e keyops_rotate_key_ids={key_id} (to keep the key, see docs/reference/rotation.md, When a CA changes)"
     )
 
 

@@ -22,7 +22,12 @@ def remember(rows: Iterable[private_key.Row]) -> None:
     """Note the CA keys that were generated according to these results."""
     for row in rows:
         if row["action"] in ("created", "replaced") and row["usage"] == "certificate_signing" and row["key_id"]:
-            run_notes.add(_TOPIC, row["key_id"])
+            add(row["key_id"])
+
+
+def add(key_id: str) -> None:
+    """Note that this run has generated a CA's key."""
+    run_notes.add(_TOPIC, key_id)
 
 
 def warn_of_new_records(reported: object) -> list[str]:

@@ -18,7 +18,11 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants, ca_lineages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    ca_dependants,
+    ca_lineages,
+    new_ca_keys,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_dependants import Dependant
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import planned_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
@@ -48,6 +52,8 @@ def end_task(state: RotationState) -> None:
     dependants = state.progress.dependants
     for key in state.planned.values():
         _announce(state.host.name, key)
+        if key.inspected.options.is_ca and key.row["key_id"] in state.progress.fresh_key_ids:
+            new_ca_keys.add(str(key.row["key_id"]))
         ca = _get_ca(state, key)
         is_deferred = key.key in dependants and dependants[key.key]["is_deferred"]
         if ca and not is_deferred and not state.progress.ca_level:

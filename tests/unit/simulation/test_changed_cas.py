@@ -77,8 +77,9 @@ def test_lineages_are_compared(installed, present, change):
 @pytest.mark.parametrize("intermediates", [1, pytest.param(2, marks=pytest.mark.full)])
 def test_one_run_follows_a_new_issuer_key_and_certifies_no_key_twice(tmp_path, intermediates):
     site = Hierarchy(tmp_path, intermediates)
-    site.replace(site.cas[1], site.leaves[0])
+    outcome = site.replace(site.cas[1], site.leaves[0])
 
+    assert "New records of a CA" not in outcome.output
     site.assert_current()
     assert len(list(tmp_path.glob("web1/www.pem.*"))) == 1
     assert not site.succeed("rotate").changed
@@ -112,6 +113,19 @@ def test_certificates_move_to_a_new_root_on_request(tmp_path):
     site.replace(*site.leaves)
     site.assert_current()
     assert "Former CA" not in site.succeed("status").screen
+
+
+@pytest.mark.full
+def test_an_intermediate_moves_to_a_new_root_with_its_key(tmp_path):
+    site = Hierarchy(tmp_path)
+    root, issuing = site.cas
+    key_id = read_key_id(issuing)
+    site.replace(root)
+    Path(issuing["certificate"]).unlink()
+
+    outcome = site.succeed("rotate")
+    assert read_key_id(issuing) == key_id and verifies(issuing, root)
+    assert f"keyops_rotate_key_ids={read_key_id(site.leaves[0])}" in outcome.output
 
 
 @pytest.mark.full
