@@ -142,3 +142,13 @@ def test_one_run_moves_everything_from_a_banned_root(tmp_path):
 
     site.succeed("rotate")
     site.assert_current()
+
+
+@pytest.mark.full
+def test_later_batches_follow_a_new_issuer_key(tmp_path):
+    site = Hierarchy(tmp_path)
+    site.replace(site.cas[1], limit="ca1")
+
+    outcome = site.succeed("rotate", keyops_serial=1)
+    assert outcome.output.count(" keyops.lifecycle.revoked_certificates ") == len(site.cas)
+    site.assert_current()
