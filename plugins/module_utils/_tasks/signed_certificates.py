@@ -163,7 +163,7 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     for index, message in errors.items():
         rows[index]["error"] = message
     extra: dict[str, object] = {}
-    if params.get("offline"):
+    if params.get("offline") or has_new_crl:
         extra["ca_copy"] = ca_copy.build(params, ca, warnings)
 
     if has_new_crl:
