@@ -129,7 +129,10 @@
         __keyops_trust_caller: compromise
         __keyops_rotation_round:
           served: "{{ __keyops_trust.served | default([]) }}"
-      when: keyops_trusted_roots is defined
+        __keyops_items: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([], true) }}"
+      when:
+        - keyops_trusted_roots is defined
+        - __keyops_items | selectattr('ca_file', 'defined') | list != [] or __keyops_items | selectattr('crl_file', 'defined') | list != []
 
 - name: Finish
   hosts: localhost

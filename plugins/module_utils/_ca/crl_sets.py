@@ -71,18 +71,19 @@ def select(
 ) -> list[x509.CertificateRevocationList]:
     """Return the CRLs that replace the ``present`` ones, or raise StateError.
 
-    ``own_chain`` has the member's own CA certificates, which may have signed a listed CRL.
+    ``own_chain`` has the member's own CA certificates, which its peers probably have too.
     """
     roots = trusted_cas.load(request["roots"])
-    cas = trusted_cas.load(request["cas"])
-    selected = _verify(request["crls"], trusted_cas.list_under(roots, [*cas, *own_chain]))  # 1
+    cas = [*trusted_cas.load(request["cas"]), *own_chain]
+    selected = _verify(request["crls"], trusted_cas.list_under(roots, cas))  # 1
 
     usable_roots = [root for root in roots if _is_usable(root, request["banned"], selected)]
     usable_cas = [ca for ca in cas if _is_usable(ca, request["banned"], selected)]
     for ca in trusted_cas.list_under(usable_roots, usable_cas):  # 2
         if not any(trusted_cas.has_issued(ca, found.crl) for found in selected):
             raise StateError(
-                f"there is no CRL of {trusted_cas.describe(ca)}. Add its file to keyops_crls, or declare that CA"
+                f"there is no CRL of {trusted_cas.describe(ca)}. Add its file to keyops_crls, or declare that CA. "
+                "If it was replaced, run rotate to renew the certificates from it"
             )
     if not selected:
         raise StateError("no CA under the trusted roots is usable. Add a valid root to keyops_trusted_roots")

@@ -153,12 +153,6 @@ class _Update:
         crls = crl_sets.select(self._request, own_chain, present)
         self._write(file, old, "".join(map(trusted_cas.encode, crls)))
 
-        for ca in trusted_cas.list_under(trusted_cas.load(self._request["roots"]), own_chain):
-            if not any(trusted_cas.has_issued(ca, crl) for crl in crls):
-                self._warnings.append(
-                    f"{file.path} has no CRL of {trusted_cas.describe(ca)}, so services reject that CA's "
-                    "certificates. Replace them, or add its CRL to keyops_crls"
-                )
         for crl in crls:
             name = f"the CRL of {crl.issuer.rfc4514_string()}"
             if crl_sets.expires_by(crl, times.now()):

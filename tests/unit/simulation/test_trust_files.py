@@ -4,13 +4,23 @@
 
 """provision, rotate and compromise keep the members' ca_file and crl_file current."""
 
+import contextlib
 import shutil
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from issuers.new_fleet import NewFleet, build_issuer
-from simulation.player.runs import Run
+from plays.story import openssl, run_flow
+from simulation import services
+from simulation.player import real_ansible
+from simulation.player.runs import Run, Site
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 pytestmark = pytest.mark.system
 
@@ -66,6 +76,7 @@ def test_first_provision_writes_both_files(fleet):
     assert not fleet.run("rotate").changed
 
 
+@pytest.mark.full
 def test_compromise_of_one_host_updates_the_others(fleet):
     fleet.run("provision")
     before = fleet.read("crl_file")
@@ -94,3 +105,126 @@ def test_root_is_replaced_in_three_runs(fleet):
     fleet.run("rotate")
     assert fleet.verify() == "OK" != fleet.verify(old)
     assert fleet.read("crl_file").count("BEGIN") == 2
+
+
+@pytest.mark.full
+def test_former_keys_stay_until_their_certificates_are_replaced(fleet):
+    fleet.run("provision")
+    old = shutil.copy(fleet.members[1]["certificate"], fleet.directory)
+    cas = trusted_cas.load(Path(item["certificate"]).read_text() for item in (fleet.root, fleet.issuing))
+    fleet.run("rotate", keyops_rotate_key_ids=[trusted_cas.read_key_id(ca) for ca in cas])
+    assert fleet.read("crl_file").count("BEGIN") == 4
+    assert fleet.verify() == fleet.verify(old) == "OK"
+
+
+@pytest.mark.full
+def test_absent_root_comes_from_the_vault_unless_it_is_forged(fleet, tmp_path):
+    fleet.run("provision")
+    (tmp_path / "safe").rename(tmp_path / "away")
+    shutil.rmtree(tmp_path / "web1/trust")
+    fleet.run("provision", limit="web1")
+    assert fleet.verify() == "OK"
+
+    roots = fleet.read("ca_file")
+    key_options = ("-newkey", "ed25519", "-nodes", "-keyout", tmp_path / "forged.key")
+    forged = openssl("req", "-x509", *key_options, "-subj", "/CN=Example root").decode()
+    with contextlib.closing(open_vault(fleet.variables["keyops_vault"], False, False, False)) as vault:
+        copy = ca_copies.read(vault, "safe", fleet.root["key"])
+        assert not ca_copies.record(vault, replace(copy, certificate=forged))
+    fleet.run("provision", "confirms the vault's copy", limit="web1")
+    fleet.hosts["web1"]["ansible_facts"] = {"keyops_trusted_roots": [forged]}
+    fleet.run("provision", "among the host's facts", limit="web1")
+    assert fleet.read("ca_file") == roots
+
+
+@pytest.mark.full
+def test_listed_crls_must_be_complete_verified_and_current(fleet, tmp_path):
+    fleet.run("provision")
+    (root_crl,) = tmp_path.glob("safe/ca-records/*/crl.der")
+    (issuing_crl,) = tmp_path.glob("ca1/ca-records/*/crl.pem")
+    older = shutil.copy(issuing_crl, tmp_path / "older.crl")
+    stolen = Path(fleet.members[1]["certificate"]).read_text()
+    run_flow("revoked_certificates", **build_issuer(fleet.issuing)["authority"], certificates=[stolen])
+    for host in ("web2", "ca1", "safe"):
+        del fleet.hosts[host]
+    fleet.members[0]["issuer"] = False
+    (tmp_path / "root.cer").write_bytes(openssl("x509", "-in", fleet.root["certificate"], "-outform", "DER"))
+    (tmp_path / "windows.crl").write_text(issuing_crl.read_text(), "utf-16", newline="\r\n")
+    fleet.variables["keyops_trusted_roots"] = ["root.cer"]
+
+    fleet.run("provision", keyops_crls=[str(root_crl), "windows.crl"])
+    assert "certificate revoked" in fleet.verify()
+    current = fleet.read("crl_file")
+    encoded = root_crl.read_bytes()
+    (tmp_path / "altered.crl").write_bytes(encoded[:-1] + bytes([encoded[-1] ^ 1]))
+    fleet.run("provision", "is older than", keyops_crls=[str(root_crl), str(older)])
+    fleet.run("provision", "no CRL of CN=Example root", keyops_crls=["windows.crl"])
+    fleet.run("provision", "no CRL of CN=Example issuing", keyops_crls=[str(root_crl)])
+    fleet.run("rotate", "has signed a CRL", keyops_crls=["altered.crl", "windows.crl"])
+    fleet.run("provision", "keyops_crls[0]", keyops_crls=[fleet.root["key"]])
+    fleet.run("provision", "is not a CA", keyops_trusted_roots=[stolen])
+    fleet.run("provision", "ca_file and crl_file need it", keyops_trusted_roots=[])
+    fleet.members[0]["ca_file"] = fleet.root["key"]
+    fleet.run("provision", "is not overwritten")
+    assert fleet.read("crl_file") == current
+
+
+def add_services(fleet):
+    """Give the first host two running services that share their files, and return its service manager."""
+    manager = services.Manager(fleet.directory / "services")
+    manager.directory.mkdir()
+    fleet.hosts["web1"]["simulated_services"] = str(manager.directory)
+    fleet.members[0]["reload"] = "first"
+    fleet.add_member("web1", "api", reload="second")
+    for name in ("first", "second"):
+        manager.write(name, services.Service(state="active"))
+    return manager
+
+
+@pytest.mark.full
+def test_all_services_of_a_file_are_notified_after_a_kill(fleet, monkeypatch):
+    manager = add_services(fleet)
+    fleet.run("provision")
+    assert manager.read("first").loads == 1
+    Path(fleet.members[0]["crl_file"]).unlink()
+    replace_all = safe_files.replace_all
+
+    def write_and_die(files, *observed):
+        replace_all(files, *observed)
+        if files[0].path == fleet.members[0]["crl_file"]:
+            raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr(safe_files, "replace_all", write_and_die)
+        fleet.run("rotate", limit="web1")
+    fleet.run("rotate", limit="web1")
+    assert [manager.read(name).loads for name in manager.list_names()] == [2, 2]
+
+
+@pytest.mark.full
+def test_controller_ca_and_warning_of_an_unlisted_root(tmp_path):
+    fleet = NewFleet(tmp_path, "ca1", "web1", "web2")
+    root = fleet.declare("ca1", "root", "ca", "self_signed")
+    fleet.declare("web1", "www", "tls_server", build_issuer(root), crl_file=f"{tmp_path}/crls.pem")
+    fleet.declare("web2", "own", "tls_server", "self_signed", ca_file=f"{tmp_path}/roots.pem")
+    roots = [{"certificate": root["certificate"]}]
+    outcome = fleet.play(Run("provision", {"keyops_serial": 1}), keyops_trusted_roots=roots)
+    assert outcome.succeeded, outcome.message
+    assert "own.key: the root of" in outcome.screen and "www.key: the root of" not in outcome.screen
+    assert (tmp_path / "roots.pem").read_text() == Path(root["certificate"]).read_text()
+    assert (tmp_path / "crls.pem").read_text().count("BEGIN") == 1
+
+
+@pytest.mark.full
+def test_real_ansible_distributes_a_revocation(fleet, tmp_path, monkeypatch):
+    manager = add_services(fleet)
+    fleet.run("provision")
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "controller"))
+    (tmp_path / "site").mkdir()
+    site = Site(tmp_path / "site/inventory.json", fleet.variables, fleet.hosts)
+    stolen = shutil.copy(fleet.members[1]["certificate"], tmp_path)
+    theft = {"keyops_compromised_certificate": stolen, "keyops_reason": "theft"}
+    outcome = real_ansible.play(site, Run("compromise", theft))
+    assert outcome.succeeded, outcome.output[-5000:]
+    assert "certificate revoked" in fleet.verify(stolen) and fleet.verify() == "OK"
+    assert manager.read("second").loads == 2
