@@ -137,8 +137,9 @@ class DeclaredCas:
             return obstacle
         if not self._lockstep and ca.host != self._own_host:
             return f"its item is on {ca.host}, for which this strategy does not wait. {offer('Run again', 'repeat')}"
+        correct = offer("Correct the error of that item", "repeat")
         return (
-            f"its item on {ca.host} has not created that file. Correct the error of that item, or set "
+            f"its item on {ca.host} has not created that file. {correct}, or set "
             "issuer.authority.certificate to the path of its certificate"
         )
 

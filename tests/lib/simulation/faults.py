@@ -144,7 +144,7 @@ class Fault:
 def _fail_services(world: World) -> Iterator[None]:
     """Make every reload and restart fail for a while."""
     faults = {}
-    for host in world.hosts:
+    for host in world.list_all_hosts():
         for name in host.manager.list_names():
             faults[host, name] = host.manager.read(name).fault
             host.set_service_fault(name, "fails")

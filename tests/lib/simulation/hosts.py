@@ -128,7 +128,7 @@ class Host:
     def write_uris(self) -> None:
         """Write the inventory's URIs and PINs in the host's present spelling."""
         for name, item in self.items.items():
-            if name.partition(".")[0] in TOKEN_KEYS:
+            if locations.is_on_token(item["key"]):
                 self._write_uri(name, item)
         if "keyops_tokens" in self.variables:
             self.declare_token()
@@ -237,6 +237,16 @@ class Host:
             item["request"]["path"] = own["request"]["path"]
         self.declare(name, item)
 
+    def declare_new_label(self, name: str, number: int) -> None:
+        """Declare another key like one on the token, with its own label and files. Its service is not simulated."""
+        label = f"hsm-new{number}"
+        item = copy.deepcopy(self.items[name])
+        self._write_uri(label, item)
+        item["certificate"] = str(self.keys_dir / f"{label}.pem")
+        item["request"]["path"] = str(self.keys_dir / f"{label}.csr")
+        item.pop("restart", None)
+        self.items[label] = item
+
     def add_volume(self) -> Volume:
         """Format a LUKS volume, and declare it."""
         self.volume = Volume(self.directory.with_suffix(".img"))
@@ -318,6 +328,7 @@ class Host:
                 service.state = "active" if service.files else "inactive"
                 for key, paths in added.items():  # a failed service presents nothing
                     self.manager.get_served_path(key).write_bytes(services.load_chain(*paths))
+                self.manager.load_trust_files(service)
             self.manager.write(name, service)
 
     def reboot(self) -> None:

@@ -12,11 +12,7 @@ from __future__ import annotations
 import re
 
 #: By description, what the message of a failed run contains.
-_MESSAGES: dict[str, re.Pattern] = {
-    "an imported key on a token that copies is replaced only under a new label": re.compile(
-        "cannot be relabelled, and the token cannot wrap keys"
-    ),
-}
+_MESSAGES: dict[str, re.Pattern] = {}
 
 
 def find(message: str) -> str | None:

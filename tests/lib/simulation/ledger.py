@@ -17,6 +17,7 @@ from cryptography.hazmat.primitives import serialization
 
 from simulation import age_format, locations, pki, services
 from simulation.hosts import Host, is_for_decryption
+from simulation.mesh import MEMBER_KEY
 from simulation.token_reader import TokenObject
 from simulation.tokens import Token
 from simulation.vault_reader import VaultContents
@@ -44,6 +45,7 @@ class Key:
         was_in_use: Whether it was ever at an item's own location, or at a predecessor's.
         signs: Whether a copy or an item of the key has ever shown that it signs.
         is_ca: Whether it has ever belonged to the item of a CA.
+        is_stolen: Whether it is a key of the mesh that a thief has, whatever the product was told.
     """
 
     name: str
@@ -61,6 +63,7 @@ class Key:
     was_in_use: bool = False
     signs: bool = False
     is_ca: bool = False
+    is_stolen: bool = False
 
 
 @dataclass(frozen=True)
@@ -213,6 +216,7 @@ class Ledger:
         lost_token_keys: By token and label, the key that was in use when the token last lost it.
         token_users: By token and label, the names of the hosts that may have used the key, and have not given it up.
         rollbacks: Each restore of the vault, oldest first.
+        mesh_chains: Each chain that a member of the mesh has presented.
     """
 
     def __init__(self, world: World) -> None:
@@ -227,6 +231,7 @@ class Ledger:
         self.lost_token_keys: dict[tuple[Token, str], Key] = {}
         self.token_users: dict[tuple[Token, str], set[str]] = {}
         self.rollbacks: list[Rollback] = []
+        self.mesh_chains: list[bytes] = []
         self._world = world
         self._deposits: dict[bytes, VaultContents] = {}
         self._ever_revoked: set[int] = set()
@@ -243,6 +248,12 @@ class Ledger:
         if key_id not in self.keys:
             self.keys[key_id] = Key(f"key{len(self.keys) + 1}", key_id, private_key)
         return self.keys[key_id]
+
+    def find_issuer(self, certificate: x509.Certificate) -> Key | None:
+        """Return the key that has signed a certificate, if it belongs to a declared CA."""
+        cas = [key for key in self.keys.values() if key.is_ca]
+        by_id = {x509.SubjectKeyIdentifier.from_public_key(key.private_key.public_key()).digest: key for key in cas}
+        return by_id.get(pki.read_issuer_id(certificate))
 
     def forget_lost_revocations(self) -> None:
         """Forget the revocations of which neither the CA nor the vault has a record any more."""
@@ -272,6 +283,7 @@ class Ledger:
                 files[str(host.volume.path)] = host.volume.read_version()
         for copy in copies:
             _record_use(copy)
+        self._record_mesh_chains(files)
         vault = VaultContents(world.vault_path)
         self._add_disk_keys(vault)
 
@@ -296,6 +308,12 @@ class Ledger:
         for key_id in self.keys.keys() - known:
             self.keys[key_id].is_generated = True
         return state
+
+    def _record_mesh_chains(self, files: dict[str, bytes]) -> None:
+        for member in self._world.mesh.members if self._world.mesh else ():
+            chain = files.get(str(member.manager.get_served_path(MEMBER_KEY)))
+            if chain and chain not in self.mesh_chains:
+                self.mesh_chains.append(chain)
 
     def _has_issuer_key(self, files: dict[str, bytes]) -> bool:
         world = self._world

@@ -60,6 +60,11 @@ def is_self_issued(certificate: x509.Certificate) -> bool:
     return certificate.issuer == certificate.subject
 
 
+def read_issuer_id(signed: x509.Certificate | x509.CertificateRevocationList) -> bytes:
+    """Return the authority key identifier of a certificate or CRL."""
+    return signed.extensions.get_extension_for_class(x509.AuthorityKeyIdentifier).value.key_identifier
+
+
 def is_kem(private_key: object) -> bool:
     """Return whether a key is an ML-KEM key."""
     return hasattr(private_key, "decapsulate")

@@ -104,7 +104,7 @@ class Simulation:
     def settle(self) -> None:
         """Let a moment pass, in which services are configured and people encrypt to the installed certificates."""
         self.world.clock.advance(minutes=1)
-        for host in self.world.hosts:
+        for host in self.world.list_all_hosts():
             host.configure_services()
         self.state = self.ledger.observe()
 

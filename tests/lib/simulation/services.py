@@ -25,6 +25,7 @@ class Service:
 
     Attributes:
         files: By the name of each key, the arguments of ``load_chain``.
+        trust_files: By option, the paths of the files with which it verifies its peers.
         state: systemd's ActiveState.
         fault: ``fails`` if every reload and restart fails, ``ignores`` if a reload succeeds and loads nothing,
             ``exits`` if it fails some time after each restart, ``hangs`` if it does not finish an earlier reload.
@@ -34,6 +35,7 @@ class Service:
     """
 
     files: dict[str, list[str]] = field(default_factory=dict)
+    trust_files: dict[str, str] = field(default_factory=dict)
     state: str = "inactive"
     fault: str = ""
     is_exiting: bool = False
@@ -87,6 +89,12 @@ class Manager:
             self._stop(service)
             self.write(name, service)
 
+    def load_trust_files(self, service: Service) -> None:
+        """Keep the roots and CRLs that a service has read, at the served path of each option."""
+        for option, path in service.trust_files.items():
+            if Path(path).exists():
+                self.get_served_path(option).write_bytes(Path(path).read_bytes())
+
     def _stop(self, service: Service) -> None:
         service.state = "failed"
         for key_name in service.files:
@@ -108,6 +116,7 @@ class Manager:
             service.is_exiting = is_restart and service.fault == "exits"
             for key_name, chain in chains.items():
                 self.get_served_path(key_name).write_bytes(chain)
+            self.load_trust_files(service)
         elif is_restart:
             self._stop(service)
         self.write(name, service)

@@ -169,6 +169,18 @@ TOKEN_CAS = Start(
     needs_tokens=True,
 )
 
+_CA_STEPS = ("renew_mesh_ca", "rekey_mesh_ca", "lose_mesh_ca", "steal_mesh_ca", "replace_mesh_ca", "steal_member_key")
+
+#: The inventory declares a root and an intermediate, whose members verify each other with CRLs.
+PRIVATE_CA = Start("private CA", commands=("add_mesh",), favoured_steps=_CA_STEPS)
+
+#: The same, and the root's host is switched off.
+OFFLINE_ROOT = Start(
+    "offline root",
+    commands=("add_mesh", "take_root_offline"),
+    favoured_steps=(*_CA_STEPS, "take_root_offline", "scheduled_rotate", "audit", "lose_controller_state"),
+)
+
 #: The histories of one run take these in turn.
 CYCLE = (
     SCRATCH,
@@ -184,6 +196,8 @@ CYCLE = (
     TOKEN_CAS,
     OLD_BACKUP,
     THROUGH_MEMORY,
+    PRIVATE_CA,
+    OFFLINE_ROOT,
 )
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 from simulation import pki, token_reader
 from simulation.clock import Clock
 from simulation.hosts import TOKEN_KEYS, Host
+from simulation.mesh import Mesh
 from simulation.people import Office
 from simulation.player.runs import Site
 from simulation.policy import Policy
@@ -21,7 +22,7 @@ class World:
     """A small fleet in one directory.
 
     Attributes:
-        hosts: The hosts in the inventory, except the CA's.
+        hosts: The hosts in the inventory, except the CA's and the mesh's.
         machines: Every host that exists, in the inventory or not.
         variables: Further variables of the group ``all``.
         controller: The name of the controller from which the operators work.
@@ -30,6 +31,7 @@ class World:
         ca_items: That host's ``keyops_keys``.
         ca_token: The token that has the CA's key, or None while that is in a file.
         shared_token: The network HSM, if the fleet has one.
+        mesh: The private CA that the inventory declares and its members, if there is one.
     """
 
     def __init__(self, directory: Path, clock: Clock) -> None:
@@ -44,6 +46,7 @@ class World:
         self.ca_items: list[dict] = []
         self.ca_token: Token | None = None
         self.shared_token: Token | None = None
+        self.mesh: Mesh | None = None
         self.is_post_quantum = False
         self.policy = Policy()
         self.office = Office(directory / "people", directory / "vault/letters", self.authority)
@@ -99,9 +102,18 @@ class World:
         self.hosts.append(host)
         return host
 
+    def add_mesh(self) -> None:
+        """Install the hosts of a private CA and its members, and put them into the inventory."""
+        self.mesh = Mesh(self.directory)
+        self.machines += self.mesh.hosts
+
+    def list_all_hosts(self) -> list[Host]:
+        """Return ``hosts`` and those of the mesh."""
+        return self.hosts + (self.mesh.hosts if self.mesh else [])
+
     def find_host(self, name: str) -> Host | None:
         """Return the host of this name in the inventory."""
-        return next((host for host in self.hosts if host.name == name), None)
+        return next((host for host in self.list_all_hosts() if host.name == name), None)
 
     def build_environment(self) -> dict[str, str]:
         """Return the environment variables of the operators' shell."""
@@ -109,8 +121,8 @@ class World:
 
     def build_site(self) -> Site:
         """Return the current inventory, and which of its hosts answer."""
-        hosts = {host.name: host.build_variables() for host in self.hosts}
-        unreachable = {host.name for host in self.hosts if not host.is_reachable}
+        hosts = {host.name: host.build_variables() for host in self.list_all_hosts()}
+        unreachable = {host.name for host in self.list_all_hosts() if not host.is_reachable}
         authority = {"key": str(self.authority.key_path), "certificate": str(self.authority.certificate_path)}
         if self.ca_token:
             authority.update(key=self.ca_token.locate("ca"), key_pin=token_reader.PIN)

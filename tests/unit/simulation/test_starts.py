@@ -10,6 +10,7 @@ import pytest
 from simulation import history, pki, starts
 from simulation.checks import serving
 from simulation.choices import Choices
+from simulation.player.runs import Run
 from simulation.steps import STEPS
 from simulation.vault_reader import VaultContents
 
@@ -138,6 +139,15 @@ def test_an_unextractable_key_is_archived_through_memory(simulation):
     assert simulation.state.vault.can_open(key.key_id, simulation.world.office.list_current())
 
 
+@pytest.mark.full
+@pytest.mark.parametrize(("start", "root"), [(starts.PRIVATE_CA, "on"), (starts.OFFLINE_ROOT, "off")])
+def test_the_members_of_a_private_ca_accept_each_other(simulation, start, root):
+    _prepare(simulation, start)
+
+    assert simulation.run(Run("rotate")).succeeded
+    assert simulation.counts[f"mesh: OpenSSL accepts a peer while the root is {root}"] >= 2
+
+
 def test_a_state_that_cannot_be_prepared_is_an_error(simulation):
     with pytest.raises(ValueError, match="end_outages"):
         _prepare(simulation, starts.Start("impossible", commands=("end_outages",)))
@@ -156,8 +166,8 @@ def test_all_favoured_steps_exist():
 
 
 @pytest.mark.parametrize("first", ["4711", "4711.5", "any.text"])
-def test_thirteen_histories_have_every_start(first):
-    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, 13)}
+def test_fifteen_histories_have_every_start(first):
+    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, 15)}
 
     assert taken == set(starts.CYCLE)
 

@@ -257,10 +257,10 @@ class TokenRotation(RotatingStore):
         capabilities = self._get_token(rotation).capabilities
         predecessor_label = build_predecessor_name(private.label, current.facts.key_id)
         if capabilities.relabelling == "by_id" and len(predecessor_label) > key_pairs.MAX_NAME_LENGTH:
-            return f"the old key's label would be too long for this token. {_offer_new_label()}"
+            return f"the old key's label would be too long for this token. {_offer_new_label(current)}"
         if _is_bound_to_label(self._get_token(rotation), private):
             problem = f"the key {private.label!r} is sealed, so it cannot be relabelled, and the token cannot wrap keys"
-            return f"{problem}. {_offer_new_label()}"
+            return f"{problem}. {_offer_new_label(current)}"
         obstacle = renaming.find_obstacle(private, capabilities)
         if obstacle is None:
             return None
@@ -357,9 +357,13 @@ def _is_bound_to_label(token: OpenToken, private: TokenObject) -> bool:
     return needs_wrapping and not _only_signs(private) and not memory_keys.can_wrap(token)
 
 
-def _offer_new_label() -> str:
+def _offer_new_label(current: StoredKey) -> str:
     """Return the steps that replace a key without a rotation."""
-    declare = offer("add an item with a new label (object=) and its own paths for certificate and CSR", "investigate")
+    declare = offer(
+        "add an item with a new label (object=) and its own paths for certificate and CSR",
+        "use_new_label",
+        key=current.location,
+    )
     return (
         f"To change to a new key, {declare}, and run provision. Then configure its services, or a CA's issuers, with "
         "that key. Once no data or certificate depends on the old key, set state: absent in its item, and run "

@@ -20,6 +20,7 @@ from simulation.checks import (
     identities,
     incidents,
     merges,
+    mesh,
     messages,
     policy,
     post_quantum,
@@ -92,5 +93,10 @@ ALL = (
     deposits.check_deposits_are_kept,
     merges.check_differences_are_named,
     merges.check_nothing_comes_back,
+    mesh.check_members_accept_each_other,
+    mesh.check_handshakes_keep_working,
+    mesh.check_thieves_are_rejected,
+    mesh.check_trust_files,
+    mesh.check_offline_root_is_not_missed,
     remedies.check_each_failure_has_a_remedy,
 )

@@ -30,7 +30,7 @@ def find_item(simulation: Simulation, path: str, host_name: str = "") -> tuple[H
 
     Of the hosts that share a key, the one of this name is preferred.
     """
-    for host in sorted(simulation.world.hosts, key=lambda host: host.name != host_name):
+    for host in sorted(simulation.world.list_all_hosts(), key=lambda host: host.name != host_name):
         for name, item in host.items.items():
             if locations.belongs_to(path, item):
                 return host, name
@@ -122,6 +122,21 @@ def replace_key(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Generate a new key in the place of one that is in use, and keep the old one."""
     if remedy["key_id"] in [key.key_id for key in simulation.list_declared_keys()]:
         run_and_follow(simulation, Run("rotate", {"keyops_rotate_key_ids": [remedy["key_id"]]}))
+
+
+@action
+def use_new_label(simulation: Simulation, remedy: dict, _failed: Run) -> None:
+    """Provision a key under a new label, and then remove the old one, which no rotation can replace."""
+    found = find_item(simulation, remedy["key"], remedy["from"])
+    if found is None or found[1] not in found[0].list_present_items():
+        return
+    host, name = found
+    replaced = simulation.notes.setdefault("replaced labels", [])
+    replaced.append(name)
+    host.declare_new_label(name, len(replaced))
+    simulation.run(Run("provision", limit=host.name))
+    host.items[name]["state"] = "absent"
+    run_and_follow(simulation, Run("provision", limit=host.name))
 
 
 @action

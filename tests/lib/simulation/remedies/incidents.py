@@ -10,6 +10,8 @@ import datetime
 
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from simulation import pki
+from simulation.ledger import Key
 from simulation.player.runs import Run
 from simulation.remedies.hosts import delete_copy
 from simulation.remedies.registry import action, run_and_follow
@@ -69,8 +71,24 @@ def has_left_no_trace(simulation: Simulation, compromise: Run) -> bool:
 
 
 @action
-def investigate(_simulation: Simulation, _remedy: dict, _failed: Run) -> None:
-    """Do nothing: what a person finds out changes nothing by itself."""
+def investigate(simulation: Simulation, remedy: dict, failed: Run) -> None:
+    """Give up revoking the certificates of a CA whose key is lost. Nothing else that a person finds out is acted on."""
+    if "keyops_revoked_by_hand" not in remedy["text"]:
+        return
+    for key_id in failed.variables.get("keyops_compromised_keys", ()):
+        key = simulation.ledger.keys[key_id]
+        serials = _list_irrevocable_serials(simulation, key) if key.is_stolen else []
+        if serials and key.name in simulation.unfinished:
+            simulation.unfinished[key.name] = Run("compromise", {**failed.variables, "keyops_revoked_by_hand": serials})
+
+
+def _list_irrevocable_serials(simulation: Simulation, key: Key) -> list[str]:
+    serials = []
+    for serial, certificate in key.certificates.items():
+        issuer = None if pki.is_self_issued(certificate) else simulation.ledger.find_issuer(certificate)
+        if issuer and not simulation.state.is_on_a_host(issuer):
+            serials.append(f"{serial:x}")
+    return serials
 
 
 @action

@@ -73,7 +73,7 @@ def remove_faults(simulation: Simulation) -> bool:
     world = simulation.world
     had_fault = world.authority.is_down
     world.authority.set_down(False, world.is_ca_on_controller)
-    for host in world.hosts:
+    for host in world.list_all_hosts():
         had_fault |= not host.is_reachable
         host.is_reachable = True
         for name in host.manager.list_names():

@@ -1,0 +1,183 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A private CA's root and intermediate are renewed, re-keyed, lost, stolen and replaced, and the root goes offline."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+from collections.abc import Iterator
+from pathlib import Path
+
+from cryptography import x509
+
+from simulation.choices import Choices, NotApplicable
+from simulation.ledger import Key
+from simulation.mesh import MEMBER_KEY, DeclaredCa, Mesh
+from simulation.player.runs import Run
+from simulation.remedies.registry import follow
+from simulation.runner import Manner, Simulation
+from simulation.steps.registry import step
+
+#: A certificate is due this long before it expires.
+_DUE = datetime.timedelta(days=25)
+
+
+@step("mesh", weight=1)
+def add_mesh(simulation: Simulation, choices: Choices) -> None:
+    """Declare a root, an intermediate and two members, and provision them in one run."""
+    if simulation.world.mesh:
+        raise NotApplicable("there is a mesh")
+    manner = Manner.choose(choices)
+    simulation.world.add_mesh()
+    simulation.run(Run("provision"), manner)
+
+
+@step("mesh", weight=3)
+def take_root_offline(simulation: Simulation, _choices: Choices) -> None:
+    """Declare the root offline, rotate while it still answers, and switch its host off if that succeeds."""
+    mesh = _get_mesh(simulation)
+    _get_key(simulation, mesh.root.item)
+    if not mesh.root_host.is_reachable:
+        raise NotApplicable("the root is offline")
+    mesh.set_root_offline(True)
+    if simulation.run(Run("rotate")).succeeded:
+        mesh.root_host.is_reachable = False
+
+
+@step("mesh", weight=3)
+def renew_mesh_ca(simulation: Simulation, choices: Choices) -> None:
+    """Wait until a CA's certificate is due, and rotate. An offline root is started only for a second run."""
+    ca = _choose_ca(simulation, choices)
+    manner = Manner.choose(choices)
+    _count(simulation, ca, "due")
+
+    clock = simulation.world.clock
+    expiry = x509.load_pem_x509_certificate(simulation.state.files[ca.item["certificate"]]).not_valid_after_utc
+    clock.advance(days=max((expiry - _DUE - clock.now()).days, 0))
+    if not simulation.world.mesh.root_host.is_reachable:
+        simulation.run(Run("rotate"))
+    with _start_root(simulation):
+        simulation.run(Run("rotate"), manner)
+
+
+@step("mesh", weight=4)
+def rekey_mesh_ca(simulation: Simulation, choices: Choices) -> None:
+    """Replace a CA's key by naming it, perhaps in a run without the members."""
+    ca = _choose_ca(simulation, choices)
+    limit = ca.host.name if choices.flag("alone", 0.3) else None
+    manner = Manner.choose(choices)
+    _count(simulation, ca, "re-keyed")
+
+    variables = {"keyops_rotate_key_ids": [_get_key(simulation, ca.item).key_id]}
+    with _start_root(simulation):
+        simulation.run(Run("rotate", variables, limit), manner)
+
+
+@step("mesh", weight=3)
+def lose_mesh_ca(simulation: Simulation, choices: Choices) -> None:
+    """Lose a CA's key, or its host's whole disk. Provision, follow the remedies, and rotate."""
+    ca = _choose_ca(simulation, choices)
+    is_disk_lost = choices.flag("disk", 0.5)
+    manner = Manner.choose(choices)
+    _count(simulation, ca, "lost")
+
+    ca.item.pop("lost", None)
+    if ca == simulation.world.mesh.root:
+        simulation.world.mesh.set_root_offline(False)  # otherwise provision skips its item
+    if is_disk_lost:
+        ca.host.install()
+    else:
+        Path(ca.item["key"]).unlink()
+    provision = Run("provision", limit=ca.host.name)
+    with _start_root(simulation):
+        outcome = simulation.run(provision)
+        if not outcome.succeeded:
+            follow(simulation, provision, outcome)
+            simulation.run(provision)
+        simulation.run(Run("rotate"), manner)
+
+
+@step("mesh", weight=3)
+def steal_mesh_ca(simulation: Simulation, choices: Choices) -> None:
+    """Report a CA's key as stolen, and rotate what it has certified."""
+    ca = _choose_ca(simulation, choices)
+    manner = Manner.choose(choices)
+    _count(simulation, ca, "stolen")
+    with _start_root(simulation):
+        _report_theft(simulation, _get_key(simulation, ca.item), manner)
+        simulation.run(Run("rotate"))
+
+
+@step("mesh", weight=3)
+def steal_member_key(simulation: Simulation, choices: Choices) -> None:
+    """Report a member's key as stolen. A former key of the intermediate may have certified it."""
+    member = choices.one("member", _get_mesh(simulation).members)
+    key = _get_key(simulation, member.items[MEMBER_KEY])
+    _report_theft(simulation, key, Manner.choose(choices))
+
+
+@step("mesh", weight=3)
+def replace_mesh_ca(simulation: Simulation, choices: Choices) -> None:
+    """Declare and trust a second CA, change the issuer, and drop the first. The operator stops at a failure."""
+    ca = _choose_ca(simulation, choices)
+    manner = Manner.choose(choices)
+    mesh = simulation.world.mesh
+
+    root = mesh.declare_root() if ca == mesh.root else mesh.root
+    intermediate = mesh.declare_intermediate(root)
+    with _start_root(simulation):
+        if not simulation.run(Run("provision")).succeeded:
+            return
+        mesh.switch_to(root, intermediate)
+        simulation.run(Run("rotate"), manner)
+        if simulation.last.is_success_of("rotate") and not simulation.unfinished:
+            _count(simulation, ca, "replaced")
+            mesh.drop_unused_cas()
+            simulation.run(Run("provision"))
+
+
+def _get_mesh(simulation: Simulation) -> Mesh:
+    if simulation.world.mesh is None:
+        raise NotApplicable("there is no mesh")
+    return simulation.world.mesh
+
+
+def _get_key(simulation: Simulation, item: dict) -> Key:
+    """Return an item's key, or raise NotApplicable unless it exists and has a certificate."""
+    key = simulation.state.find_key(item["key"])
+    if key is None or item["certificate"] not in simulation.state.files:
+        raise NotApplicable(f"{item['key']} is not provisioned")
+    return key
+
+
+def _choose_ca(simulation: Simulation, choices: Choices) -> DeclaredCa:
+    mesh = _get_mesh(simulation)
+    ca = choices.one("ca", {"root": mesh.root, "intermediate": mesh.intermediate})
+    _get_key(simulation, ca.item)
+    return ca
+
+
+def _count(simulation: Simulation, ca: DeclaredCa, event: str) -> None:
+    tier = "root" if ca.host is simulation.world.mesh.root_host else "intermediate"
+    simulation.counts[f"mesh: the {tier} is {event}"] += 1
+
+
+@contextlib.contextmanager
+def _start_root(simulation: Simulation) -> Iterator[None]:
+    """Let the root's host run for a while. It stays on if the last run fails, or the root is no longer offline."""
+    host = simulation.world.mesh.root_host
+    was_running = host.is_reachable
+    host.is_reachable = True
+    yield
+    if simulation.world.mesh.is_root_offline and simulation.last.is_success_of("provision", "rotate"):
+        host.is_reachable = was_running
+
+
+def _report_theft(simulation: Simulation, key: Key, manner: Manner) -> None:
+    key.is_stolen = True
+    run = Run("compromise", {"keyops_compromised_keys": [key.key_id], "keyops_reason": f"{key.name} was copied"})
+    simulation.unfinished[key.name] = run
+    simulation.run(run, manner)
