@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import SourcedCrl, TrustRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 try:
     from cryptography import x509
@@ -34,7 +35,6 @@ except ImportError as error:
 
 LABEL = "X509 CRL"
 MAX_FILE_SIZE = 64 * 1024 * 1024
-RENEWAL_REMEDY = "Run rotate with that CA online, or update its file in keyops_crls"
 
 
 @dataclass(frozen=True)
@@ -66,6 +66,11 @@ def expires_by(crl: x509.CertificateRevocationList, time: datetime.datetime) -> 
     return next_update is not None and get_utc_time(crl, "next_update") <= time
 
 
+def offer_renewal() -> str:
+    """Return the remedy for a CRL that expires."""
+    return f"{offer('Run rotate with that CA online', 'bring_ca_online')}, or update its file in keyops_crls"
+
+
 def select(
     request: TrustRequest, own_chain: Sequence[x509.Certificate], present: Sequence[x509.CertificateRevocationList]
 ) -> list[x509.CertificateRevocationList]:
@@ -86,7 +91,10 @@ def select(
                 "If it was replaced, run rotate to renew the certificates from it"
             )
     if not selected:
-        raise StateError("no CA under the trusted roots is usable. Add a valid root to keyops_trusted_roots")
+        renew = offer("Renew or replace the root with rotate", "run", playbook="rotate")
+        raise StateError(
+            f"no CA under the trusted roots is usable. {renew}, or add a valid one to keyops_trusted_roots"
+        )
 
     for found in selected:
         if found.crl not in present:
@@ -144,7 +152,7 @@ def _check_not_older(found: _Verified, present: Sequence[x509.CertificateRevocat
 def _check_validity(found: _Verified) -> None:
     source = found.origin["source"]
     if expires_by(found.crl, times.now()):
-        raise StateError(f"the CRL from {source} has expired. {RENEWAL_REMEDY}")
+        raise StateError(f"the CRL from {source} has expired. {offer_renewal()}")
     if get_utc_time(found.crl, "last_update") > times.now() + BACKDATING:
         raise StateError(f"the CRL from {source} is not valid yet. Correct the clock of this host or of the CA")
 

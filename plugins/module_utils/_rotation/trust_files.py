@@ -156,9 +156,9 @@ class _Update:
         for crl in crls:
             name = f"the CRL of {crl.issuer.rfc4514_string()}"
             if crl_sets.expires_by(crl, times.now()):
-                raise StateError(f"{name} has expired. {crl_sets.RENEWAL_REMEDY}")
+                raise StateError(f"{name} has expired. {crl_sets.offer_renewal()}")
             if crl in present and crl_sets.expires_by(crl, times.now() + _URGENT):
-                self._warnings.append(f"{file.path}: {name} expires within two days. {crl_sets.RENEWAL_REMEDY}")
+                self._warnings.append(f"{file.path}: {name} expires within two days. {crl_sets.offer_renewal()}")
 
     def _write(self, file: _File, old: safe_files.ExistingFile | None, text: str) -> None:
         if old and old.content == text.encode():

@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
@@ -59,7 +60,7 @@ def add_remedy(message: str, error_class: object, params: CaOptions) -> str:
     """Return the message of a CA's failure, with the remedy if the CA is absent."""
     if error_class not in ERRORS:
         return message
-    remedy = f"{NEEDED}, and repeat this command" if params.get("offline") else OPTION_HINT
+    remedy = f"{offer(NEEDED, 'bring_ca_online')}, and repeat this command" if params.get("offline") else OPTION_HINT
     return f"{message.rstrip().rstrip('.')}. {remedy}"
 
 
@@ -70,7 +71,9 @@ def explain_failure(failure: TaskResult, params: CaOptions) -> TaskResult:
 
 def describe_ceremony(inventory: Sequence[str]) -> str:
     """Return the instruction that renews whatever is due at an offline CA."""
-    return f"Bring its host and key online, and run: {format_command(inventory, 'rotate')}"
+    return (
+        f"{offer('Bring its host and key online', 'bring_ca_online')}, and run: {format_command(inventory, 'rotate')}"
+    )
 
 
 def read_copy(vault: Vault | None, host: str, key: str) -> CaCopy | None:

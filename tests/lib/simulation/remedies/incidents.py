@@ -32,6 +32,15 @@ def reach_host(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 
 @action
+def bring_ca_online(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Start the offline root's host and rotate, unless it is running."""
+    host = simulation.world.mesh.root_host
+    if not host.is_reachable:
+        host.is_reachable = True
+        run_and_follow(simulation, Run("rotate"))
+
+
+@action
 def retire_if_gone(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Retire a name that is no longer in the inventory."""
     if not simulation.world.find_host(remedy["host"]):

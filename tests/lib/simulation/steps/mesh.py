@@ -57,6 +57,7 @@ def renew_mesh_ca(simulation: Simulation, choices: Choices) -> None:
     clock = simulation.world.clock
     expiry = x509.load_pem_x509_certificate(simulation.state.files[ca.item["certificate"]]).not_valid_after_utc
     clock.advance(days=max((expiry - _DUE - clock.now()).days, 0))
+    simulation.world.authority.renew()  # or else the other hosts would fail the run
     if not simulation.world.mesh.root_host.is_reachable:
         simulation.run(Run("rotate"))
     with _start_root(simulation):
