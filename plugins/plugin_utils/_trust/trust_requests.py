@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import SourcedCrl, TrustRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust.ca_reports import CaReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust.trust_lists import TrustLists
@@ -33,10 +34,6 @@ except ImportError as error:
 
 #: With a larger exponent, an attacker can construct an RSA key that verifies an existing signature.
 _MAX_RSA_EXPONENT = 65537
-_UNPROVEN = (
-    "it is absent, and no CA below it confirms the vault's copy. Bring it online and run rotate, or list its "
-    "certificate in keyops_trusted_roots as a file"
-)
 
 
 def select_cas(lists: TrustLists, cas: Sequence[InventoryCa], needs_crls: bool) -> list[InventoryCa]:
@@ -154,4 +151,10 @@ def _explain(ca: InventoryCa, cas: Sequence[InventoryCa], reports: Mapping[str, 
         problem = reports.get(source.name, CaReport()).problem
         if problem:
             return {"class": problem["class"], "message": f"{source.describe()}: {problem['message']}"}
-    return {"class": StateError.__name__, "message": f"{ca.describe()}: {_UNPROVEN}"}
+    start = offer("Bring it online and run rotate", "bring_ca_online")
+    message = (
+        f"{ca.describe()}: it is absent, and no CA below it confirms the vault's copy. {start}, or list its "
+        "certificate in keyops_trusted_roots as a file. If it has a new key, keep it online until that has certified "
+        "an intermediate, as the warning of rotate describes"
+    )
+    return {"class": StateError.__name__, "message": message}
