@@ -21,7 +21,7 @@ except ImportError as error:
 
 def load(texts: Iterable[str]) -> list[x509.Certificate]:
     """Return the distinct certificates in PEM texts, or raise FormatError."""
-    ders = []
+    ders: list[bytes] = []
     for text in texts:
         ders += pem.read_contents(text, pem.CERTIFICATE)
     return [x509_loading.load_certificate(der) for der in dict.fromkeys(ders)]
