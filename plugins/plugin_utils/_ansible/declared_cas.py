@@ -17,7 +17,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, named_hosts, run_logins
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    fact_names,
+    named_hosts,
+    run_logins,
+    run_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 
@@ -149,15 +154,16 @@ class DeclaredCas:
             return self._own_host
 
         # The first worker searches for all, because the cost would otherwise grow with the square of the fleet.
-        memory = run_logins.get_memory()
-        search = _hash(f"CA {self._variables.get('ansible_play_name')} {key}")
-        with memory.locked(search):
-            if not memory.read(search):
-                memory.change(search, _hash(self._search_inventory(key) or ""), True)
-            found = memory.read(search)
-        if _hash("") in found:
+        topic = f"CA {self._variables.get('ansible_play_name')} {key}"
+        with run_logins.get_memory().locked(_hash(topic)):
+            found = run_notes.read(topic)
+            if not found:
+                declaring = self._search_inventory(key)
+                run_notes.add(topic, declaring or "")
+                return declaring
+        if "" in found:
             return None
-        return next((host for host in self._hosts if _hash(host) in found), None)
+        return next((host for host in self._hosts if host in found), None)
 
     def _search_inventory(self, key: str) -> str | None:
         declaring = [host for host in self._hosts if self._read_item(host, key)]

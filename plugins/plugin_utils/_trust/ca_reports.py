@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins, run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
@@ -82,7 +83,11 @@ def read(topic: str) -> CaReport:
     noted = run_notes.read(topic)
     if noted:
         return CaReport(**json.loads(noted.pop()))
-    message = "the task that asks it has failed; correct the error above, and run again"
+    if run_logins.get_memory().has_lost_note:
+        remedy = offer("free some space there and run again", "free_space")
+        message = f"its answer could not be kept in the controller's temporary directory; {remedy}"
+    else:
+        message = f"the task that asks it has failed; {offer('correct the error above, and run again', 'repeat')}"
     return CaReport(problem={"class": StateError.__name__, "message": message})
 
 
