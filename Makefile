@@ -20,7 +20,7 @@ newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The stages of each tier, the longest first. The GitHub workflow names all of them too.
 quick_stages := unit-quick static molecule-default
 system_stages := integration-system unit-system leak-hunt molecule-hsm molecule-luks-and-age ansible-lint unit-host story static-system
-full_stages := released-plays integration-full unit-full unit-host-full molecule-fleet molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate sanity galaxy-importer docs
+full_stages := released-plays integration-full unit-full unit-host-full molecule-fleet molecule-private-ca molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate sanity galaxy-importer docs
 # For stages that run side by side, once their environments exist.
 installed := -o collection -o setup -o agent -o newest-environment
 run_stages := $(run) python -m harness.stages --make "$(MAKE) $(installed)"
@@ -343,6 +343,12 @@ molecule-estate: setup ## Adopt, audit and rotate the keys of nginx, haproxy and
 	$(step) "molecule: estate (one SSH host with nginx, haproxy and Tomcat)"
 	@$(run) $(needs) $@ $(fleet) -- \
 		tests/tools/stage molecule-estate $(warm) molecule test --scenario-name estate
+
+.PHONY: molecule-private-ca
+molecule-private-ca: setup ## Take a root offline, revoke a client and replace both CAs, while two nginx hosts verify each other (root)
+	$(step) "molecule: private_ca (four SSH hosts: a root, an intermediate, and nginx with mutual TLS)"
+	@$(run) $(needs) $@ $(fleet) -- \
+		tests/tools/stage molecule-private_ca $(warm) molecule test --scenario-name private_ca
 
 .PHONY: molecule-data-recovery
 molecule-data-recovery: setup ## Decrypt a departed owner's mail on an SSH host, with 1,000 messages (root)

@@ -44,6 +44,14 @@ class Reader:
         self.hosts[name] = {"keyops_state_dir": state, "simulated_services": str(self.manager.directory)}
         self.hosts[name].update(self.load(text))
 
+    def declare_ca(self):
+        root, intermediate = read_blocks(CA_PAGE, "The root and the intermediate", "yaml")
+        shared, _web_keys = read_blocks(CA_PAGE, "The fleet's certificates", "yaml")
+        self.write_host("root1", root)
+        self.write_host("ca1", intermediate)
+        self.shared.update(self.load(shared))
+        self.shared["keyops_vault"]["path"] = str(self.world.vault_path)
+
     def run(self, playbook, **variables):
         site = Site(self.world.desk / "inventory.yml", self.shared, self.hosts)
         with mock.patch.dict(os.environ, self.world.build_environment()):
@@ -97,9 +105,8 @@ def test_a_self_signed_service_moves_to_its_own_ca(reader):
     reader.enable_site()
     reader.verify_site(reader.certificate)
 
-    (ca_keys,) = read_blocks(CA_PAGE, "The root and the intermediate", "yaml")
     (issuer,) = read_blocks(TLS_PAGE, "Your own CA", "yaml")
-    reader.write_host("ca1", ca_keys)
+    reader.declare_ca()
     reader.hosts["web1"].update(reader.load(issuer))
     reader.run("provision")
 
@@ -107,11 +114,9 @@ def test_a_self_signed_service_moves_to_its_own_ca(reader):
 
 
 def test_one_run_creates_a_ca_and_certifies_the_fleet(reader):
-    (ca_keys,) = read_blocks(CA_PAGE, "The root and the intermediate", "yaml")
-    issuer, web_keys = read_blocks(CA_PAGE, "The fleet's certificates", "yaml")
-    reader.shared = reader.load(issuer)
+    _shared, web_keys = read_blocks(CA_PAGE, "The fleet's certificates", "yaml")
     reader.write_host("web1", web_keys)
-    reader.write_host("ca1", ca_keys)
+    reader.declare_ca()
 
     reader.run("provision")
     reader.enable_site()
@@ -121,13 +126,9 @@ def test_one_run_creates_a_ca_and_certifies_the_fleet(reader):
 
 
 def test_a_restored_host_is_told_to_add_the_chain_of_a_ca_on_another_host(reader):
-    (ca_keys,) = read_blocks(CA_PAGE, "The root and the intermediate", "yaml")
-    issuer, _web_keys = read_blocks(CA_PAGE, "The fleet's certificates", "yaml")
     office = reader.world.office
-    reader.shared = reader.load(issuer)
-    reader.shared["keyops_vault"] = {"path": str(reader.world.vault_path)}
     reader.shared["keyops_recovery_groups"] = office.build_groups()
-    reader.write_host("ca1", ca_keys)
+    reader.declare_ca()
     reader.write_host("mail1", "keyops_keys: [{key: /etc/mail/a.key, purpose: smime_encryption, names: [a@b.example]}]")
     reader.run("provision")
     certificate = reader.etc / "mail/a.pem"

@@ -1,0 +1,6 @@
+---
+- name: Run the playbook
+  ansible.builtin.import_tasks: run.yml
+
+- name: Check the handshakes
+  ansible.builtin.import_tasks: handshakes.yml
