@@ -95,4 +95,4 @@
         root_link: down
         intermediates: [issuing3]
         issuer: issuing3
-        answer_to_copy: 400 FAILED:unable to get local issuer certificate
+        answer_to_copy: 400 FAILED:unable to get certificate CRL

@@ -6,7 +6,7 @@
     root_link: down
     intermediates: [issuing3]
     issuer: issuing3
-    answer_to_copy: 400 FAILED:unable to get local issuer certificate
+    answer_to_copy: 400 FAILED:unable to get certificate CRL
   tasks:
     - name: Rotate
       ansible.builtin.import_tasks: tasks/step.yml
@@ -23,3 +23,15 @@
       ansible.builtin.import_tasks: tasks/step.yml
       vars:
         command: audit
+
+# nginx reports only a chain's last error, the missing CRL, whether or not it trusts the root.
+- name: Verify that the first root is dropped
+  hosts: web
+  gather_facts: false
+  tasks:
+    - name: Check that the members trust only the second root
+      ansible.builtin.command:
+        argv: [openssl, storeutl, -noout, -text, -certs, /etc/nginx/tls/roots.pem]
+      register: roots
+      changed_when: false
+      failed_when: "roots.stdout | regex_findall('Subject: CN ?= ?(.*)') != ['Example root2']"
