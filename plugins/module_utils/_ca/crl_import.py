@@ -9,6 +9,7 @@ import can only revoke. Of several CRLs, all entries count.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -47,14 +48,25 @@ class EarlierCrls:
     warnings: list[str] = field(default_factory=list)
 
 
-def read(ca: CertificateAuthority, directory: str) -> EarlierCrls:
-    """Read the CA's CRLs in a directory. One that names the CA as its issuer and is unusable causes a warning."""
+def read(ca: CertificateAuthority, directory: str, formers: Sequence[CertificateAuthority]) -> EarlierCrls:
+    """Read the CA's CRLs in a directory. One that names the CA as its issuer and is unusable causes a warning.
+
+    The CRLs of the CA's former keys have the same issuer name, and are ignored.
+    """
     earlier = EarlierCrls()
     for path, encoded in crl_search.find_crls(directory, earlier.warnings):
         problem = _add_crl(earlier, ca, path, encoded)
-        if problem:
+        if problem and not any(_has_signed(former, encoded) for former in formers):
             earlier.warnings.append(escape_controls(f"The CRL {path} names this CA as its issuer, but {problem}"))
     return earlier
+
+
+def _has_signed(ca: CertificateAuthority, encoded: bytes) -> bool:
+    try:
+        _verify(x509.load_der_x509_crl(encoded), ca.chain[0].public_key())
+    except (InvalidSignature, ValueError, TypeError, UnsupportedAlgorithm, x509.InvalidVersion):
+        return False
+    return True
 
 
 def _add_crl(earlier: EarlierCrls, ca: CertificateAuthority, path: str, encoded: bytes) -> str | None:

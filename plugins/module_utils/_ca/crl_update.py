@@ -17,7 +17,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_import, noted_revocations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_import, former_keys, noted_revocations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records, Revocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
@@ -65,6 +65,7 @@ class CrlUpdate:
         """Read the CRL and all revocations. Raise StateError if one is damaged."""
         self._ca = ca
         self._records = records
+        self._params = params
         self._ca_directory = os.path.realpath(os.path.dirname(params["certificate"]))
         self.crl = Crl(ca, records, params["crl_days"], params.get("offline", False))
         self.revocations = records.read_revocations()
@@ -127,7 +128,8 @@ class CrlUpdate:
 
     def _import_earlier_crls(self, noted: Iterable[x509.Certificate], check_mode: bool) -> None:
         """Add the entries of the CA's earlier CRLs, with the key IDs of the recorded and the noted certificates."""
-        earlier = crl_import.read(self._ca, self._ca_directory)
+        formers = [former.ca for former in former_keys.find(self._params, self._ca, [])]
+        earlier = crl_import.read(self._ca, self._ca_directory, formers)
         self._imported_number = earlier.number
         self.warnings += earlier.warnings
         if not earlier.revocations:

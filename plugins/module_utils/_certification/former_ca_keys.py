@@ -63,7 +63,8 @@ def run_with_each_key(task: _Task, certificates: Sequence[bytes], run: Callable[
     busy = [former for former in usable if _has_work(task, former, offered)]
     notes = task.read_relay(protocol.REVOKE)
     if busy and notes is not None and "banned" not in notes:  # 1
-        return FlowResult(False, [], relay=BANS_NEEDED)
+        key_ids = " ".join(former.ca.key_id for former in formers)
+        return FlowResult(False, [], relay=f"{BANS_NEEDED} {key_ids}")
     banned = notes.get("banned", []) if notes else []
 
     params = task.params.copy()

@@ -9,12 +9,13 @@ from typing import TypedDict
 
 #: The relay from a CA that must compare its records and has done nothing yet. The controller then sends the notes.
 NOTES_NEEDED = "notes needed"
-#: The same from a CA that is about to use a former key. The controller then sends the notes and the bans.
+#: The same from a CA that is about to use a former key. The IDs of its former keys follow, each after a space,
+#: because the archiver may not list bans. The controller then sends the notes, and which of these keys are banned.
 BANS_NEEDED = "bans needed"
 
 
 class _Bans(TypedDict, total=False):
-    #: The IDs of all banned keys.
+    #: The IDs of the CA's former keys that are banned.
     banned: list[str]
 
 

@@ -8,6 +8,7 @@ The CA decides what follows from them (module_utils/_ca/crl_update.py). It recei
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import Any, TypeVar
 
@@ -52,7 +53,7 @@ def call_ca(
     has_no_notes = digest == "" and not isinstance(vault, EmptyVault)
     outcome = call(Notes(certificates=[] if has_no_notes else None, digest=digest or ""))
     relay = getattr(outcome, "relay", None)  # a failure has none
-    if relay not in (NOTES_NEEDED, BANS_NEEDED):
+    if relay != NOTES_NEEDED and not _read_former_key_ids(outcome):
         return outcome
 
     if isinstance(vault, EmptyVault) and not check_mode:
@@ -67,9 +68,18 @@ def call_ca(
     notes = Notes(certificates=certificates, digest=digest or "")
     if relay == NOTES_NEEDED:
         outcome = call(notes)
-        if getattr(outcome, "relay", None) != BANS_NEEDED:  # a former key's CRL may have become due meanwhile
+        if not _read_former_key_ids(outcome):  # a former key's CRL may have become due meanwhile
             return outcome
-    return call({**notes, "banned": sorted(standing.list_banned(vault))})
+    banned = standing.find_banned(vault, _read_former_key_ids(outcome))
+    return call({**notes, "banned": sorted(banned)})
+
+
+def _read_former_key_ids(outcome: object) -> list[str]:
+    """Return the IDs of the keys whose bans a CA asks for, if it does."""
+    relay = getattr(outcome, "relay", None)
+    if not isinstance(relay, str) or not relay.startswith(BANS_NEEDED):
+        return []
+    return re.findall("[0-9a-f]{64}", relay)
 
 
 def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool) -> list[str]:

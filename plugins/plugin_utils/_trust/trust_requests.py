@@ -85,7 +85,7 @@ def build(
     if root_gaps:
         request["gaps"]["ca_file"] = problems[0]
     if problems:
-        message = ". Also, ".join(problem["message"] for problem in problems)
+        message = ". Also, ".join(dict.fromkeys(problem["message"] for problem in problems))
         request["gaps"]["crl_file"] = {"class": problems[0]["class"], "message": message}
     elif any(reports[ca.name].is_changing for ca in relevant):
         request["gaps"]["crl_file"] = {"class": StateError.__name__, "message": "a CRL is due"}

@@ -6,6 +6,7 @@
 import datetime
 import shutil
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from hsm.token_site import TokenSite
@@ -16,7 +17,8 @@ from key_files.post_quantum_files import compute_key_id, openssl
 from plays import story
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 pytestmark = pytest.mark.system
 
@@ -140,6 +142,24 @@ def test_the_former_key_signs_its_crl_until_it_can_be_removed(site, monkeypatch)
     site.succeed("provision")
     pass_time(monkeypatch, 11)
     assert "former key" not in site.succeed("rotate").output
+
+
+def test_rotate_does_not_list_the_bans_which_an_archiver_may_not(site, monkeypatch):
+    site.replace_ca_key()
+    before = site.first_crl.read_bytes()
+    pass_time(monkeypatch, 11)
+    with mock.patch.object(SqliteVault, "list", autospec=True, side_effect=SqliteVault.list) as listing:
+        site.succeed("rotate")
+    assert site.first_crl.read_bytes() != before
+    assert listing.called and paths.BANS not in [call.args[1] for call in listing.call_args_list]
+
+
+@pytest.mark.full
+def test_the_former_keys_crl_is_not_taken_for_a_forgery(site):
+    shutil.copy(site.first_crl, site.fleet.directory / "ca1" / "published.crl")
+    output = site.succeed("rotate", keyops_rotate_key_ids=[site.first_id]).output + site.recertify().output
+    assert len(list(site.fleet.directory.glob("ca1/ca-records/*/crl.pem"))) == 2
+    assert "names this CA" not in output
 
 
 def test_each_key_needs_its_own_crl_url(site):

@@ -138,6 +138,16 @@ def test_absent_root_comes_from_the_vault_unless_it_is_forged(fleet, tmp_path):
 
 
 @pytest.mark.full
+def test_a_cause_of_two_gaps_is_reported_once(fleet, tmp_path):
+    fleet.run("provision")
+    (tmp_path / "safe").rename(tmp_path / "away")
+    Path(fleet.issuing["certificate"]).unlink()
+    del fleet.members[0]["ca_file"]
+    fleet.members[0]["issuer"] = False
+    assert "Also, " not in fleet.run("provision", "issuing.pem on ca1", limit="web1").message
+
+
+@pytest.mark.full
 def test_listed_crls_must_be_complete_verified_and_current(fleet, tmp_path):
     fleet.run("provision")
     (root_crl,) = tmp_path.glob("safe/ca-records/*/crl.der")
