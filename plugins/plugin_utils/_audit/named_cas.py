@@ -100,7 +100,10 @@ def observe(
         if key.algorithm and (not key.is_in_file or key.mode is not None):
             continue
         if ca.host:
-            remedy = "audit that host too, with the key in keyops_audit_paths or its token in keyops_audit_tokens"
+            remedy = (
+                "unless the key is kept offline, audit that host too, with the key in keyops_audit_paths or its token "
+                "in keyops_audit_tokens"
+            )
         else:
             remedy = "this run cannot read the CA's key or certificate"
         notes.append(f"the CA key {key.location} on {key.host}, apart from what its location shows: {remedy}")

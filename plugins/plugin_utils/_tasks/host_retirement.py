@@ -256,6 +256,7 @@ def _format_report(
         ("Other keys, which stay on the host", plan.staying),
         ("LUKS volumes, whose keyslots are left alone", plan.volumes),
         *revoked.list_sections(task.check_mode),
+        ("If other hosts have a crl_file", ["run rotate to give them these CRLs"] if revoked.crls else []),
         ("Not revoked", _list_certificates_left_valid(task.vault, survey, outliving)),
         ("NOT recoverable", plan.unrecoverable),
         ("Not searched", plan.omissions),

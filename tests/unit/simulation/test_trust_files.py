@@ -86,6 +86,23 @@ def test_compromise_of_one_host_updates_the_others(fleet):
 
 
 @pytest.mark.full
+def test_retire_host_says_how_the_members_get_the_crl(fleet, tmp_path):
+    fleet.run("provision")
+    retired = shutil.copy(fleet.members[1]["certificate"], tmp_path)
+    assert "run rotate" in fleet.run("retire_host", keyops_host="web2", keyops_reason="scrapped").screen
+    fleet.run("rotate", limit="web1")
+    assert "certificate revoked" in fleet.verify(retired)
+
+
+@pytest.mark.full
+def test_the_audit_does_not_ask_for_an_offline_key(fleet, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    fleet.run("provision")
+    Path(fleet.root["key"]).rename(tmp_path / "away.key")
+    assert "kept offline" in fleet.run("audit", keyops_audit_crypttab="", keyops_audit_weak_keys="off").screen
+
+
+@pytest.mark.full
 def test_root_is_replaced_in_three_runs(fleet):
     fleet.run("provision")
     old = shutil.copy(fleet.members[1]["certificate"], fleet.directory)
