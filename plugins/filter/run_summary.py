@@ -126,6 +126,7 @@ def run_summary(
             if not any(outcome.error for outcome in outcomes):
                 outcomes += _read_rotation_failure(variables, steps)
             outcomes += _read_host_failure(variables, outcomes)
+        outcomes += _read_trust_files(variables, steps)
         outcomes += _read_services(variables, steps)
         for outcome in outcomes:
             key = outcome.row.get("key") or outcome.row.get("key_id") or ""
@@ -260,6 +261,13 @@ def _read_late_provision_failures(variables: Mapping[str, Any]) -> Iterator[_Out
         yield _Outcome({"key": key}, f"NOT confirmed in service ({error['class']})", True, error)
     if not errors:
         yield from _read_failure(variables, "__keyops_services")
+
+
+def _read_trust_files(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[_Outcome]:
+    """Yield each ``ca_file`` and ``crl_file`` that was written."""
+    if {"provision", "rotate"}.intersection(steps):
+        for row in _list_rows(variables, "__keyops_trust"):
+            yield from (_Outcome({"key": path}, "updated") for path in row["written"])
 
 
 def _read_services(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[_Outcome]:

@@ -5,13 +5,18 @@
 
 from __future__ import annotations
 
+import os
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates, former_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import ReportedCopy
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import (
+    FormerCrl,
+    ReportedCopy,
+)
 
 try:
     from cryptography.hazmat.primitives.serialization import Encoding
@@ -30,6 +35,7 @@ def build(params: CaOptions, ca: CertificateAuthority, warnings: list[str]) -> R
         crl_due="",
         certificate="",
         crls=[],
+        former=[],
     )
     if dates["next_update"]:
         due_time = crl_dates.compute_due_time(times.parse(dates["next_update"]), params["crl_days"], is_offline)
@@ -38,4 +44,23 @@ def build(params: CaOptions, ca: CertificateAuthority, warnings: list[str]) -> R
         copy["certificate"] = b"".join(certificate.public_bytes(Encoding.PEM) for certificate in ca.chain).decode()
         crls = former_keys.read_crls(params, ca, warnings)
         copy["crls"] = [{"certificate": found.certificate, "crl": found.crl} for found in crls]
+        copy["former"] = _list_former_crls(params, ca, warnings)
     return copy
+
+
+def _list_former_crls(params: CaOptions, ca: CertificateAuthority, warnings: list[str]) -> list[FormerCrl]:
+    """Return the dates of the CRLs that an offline CA's former keys still have to renew."""
+    crls = []
+    for former in former_keys.find(params, ca, []):  # reading the CRLs has given the same warnings
+        dates = crl_dates.describe(former.ca, former.records)
+        end = dates["next_update"]
+        if former.has_expired or not end:
+            continue
+        try:
+            if not os.path.exists(former.key) and not former.is_needed():
+                continue
+        except KeyopsError as error:
+            warnings.append(f"A former key of a CA counts as needed: {error}")
+        due = times.format_time(crl_dates.compute_due_time(times.parse(end), params["crl_days"], is_offline=True))
+        crls.append(FormerCrl(id=dates["id"], key_id=former.ca.key_id, next_update=end, crl_due=due))
+    return crls

@@ -134,6 +134,7 @@ class _Merger:
         self._error_class = current.relay
         self._warnings = list(current.warnings)
         self._extra: dict[str, Any] = {**current.extra, "former_crls": [], "former_dates": []}
+        self._note_renewal(current)
 
     def add(self, former: FormerKey, has_work: bool) -> None:
         """Use a former key if it has work, and report its CRL and whether it can be removed."""
@@ -193,11 +194,16 @@ class _Merger:
             "of its own with state: absent, and run provision"
         )
 
+    def _note_renewal(self, outcome: _Outcome) -> None:
+        if outcome.changed and not self._certificates:
+            self._extra.setdefault("renewed_crls", []).append(outcome.extra["crl"])
+
     def _merge(self, former: FormerKey, outcome: _Outcome) -> None:
         if outcome.relay == KeyNotFound.__name__ and not self._task.params.get("offline"):
             self.skip(former, "is missing")
             return
         self._changed = self._changed or outcome.changed
+        self._note_renewal(outcome)
         self._warnings += outcome.warnings
         for index, row in enumerate(outcome.results):
             if row["state"] == "revoked":

@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import SelfSigningRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     ca_limits,
@@ -49,8 +50,8 @@ _SERIAL_LIMIT = 2**159
 
 def issue(
     key: ProvingKey, csr_pem: str, validity: tuple[datetime.datetime, datetime.datetime], current_der: bytes | None
-) -> str:
-    """Return a new self-signed certificate as PEM. ``current_der`` is the key's present certificate, if it has one.
+) -> SelfSigningRow:
+    """Return a new self-signed certificate. ``current_der`` is the key's present certificate, if it has one.
 
     Raises:
         IssuerRefused: The key may not sign, the CSR has no subject, or a root's subject would change.
@@ -74,16 +75,19 @@ def issue(
         True,
     )
     extensions[x509.SubjectKeyIdentifier.oid] = (x509.SubjectKeyIdentifier.from_public_key(csr.public_key()), False)
-    kept_identifier = None
+    with_serial = None
     if content.certificate_authority and current_der:
         current = x509_loading.load_certificate(current_der)
         with x509_loading.translate_errors():
             if _is_ca(current):
                 subject = _keep_subject(current.subject, subject)
-                kept_identifier = _find_identifier_with_serial(current)
+                with_serial = _find_identifier_with_serial(current)
                 extensions.update(_read_lasting_extensions(current, content))
 
     identifier, _critical = extensions[x509.SubjectKeyIdentifier.oid]
+    named_serial = with_serial.authority_cert_serial_number if with_serial else None
+    drops_serial = named_serial is not None and not 0 < named_serial < _SERIAL_LIMIT
+    kept_identifier = None if drops_serial else with_serial
     own_identifier = kept_identifier or x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
     extensions[own_identifier.oid] = (own_identifier, False)
 
@@ -92,7 +96,8 @@ def issue(
     builder = builder.not_valid_before(validity[0]).not_valid_after(validity[1])
     for value, critical in extensions.values():
         builder = builder.add_extension(value, critical)
-    return pem.write("CERTIFICATE", _sign(builder, key)).decode()
+    issued = pem.write("CERTIFICATE", _sign(builder, key)).decode()
+    return SelfSigningRow(issued=issued, problem="", drops_serial=drops_serial)
 
 
 def explain_nonsigning_key() -> IssuerRefused:
@@ -114,14 +119,23 @@ def warn_of_kept_serial(path: str, issued: str) -> list[str]:
     ]
 
 
+def explain_dropped_serial(path: str) -> str:
+    """Return the warning for a renewed root whose certificates may name a serial number that it could not keep."""
+    return (
+        f"{path}: the renewed root has a new serial number, because RFC 5280 forbids its old one. Certificates that "
+        "name the old number do not verify under it. Reissue them, and until then have clients trust the old root "
+        "too, which is kept in certificates/ in the state directory"
+    )
+
+
 def _find_identifier_with_serial(root: x509.Certificate) -> x509.AuthorityKeyIdentifier | None:
-    """Return a root's authority key identifier if that names the root's own serial number, and this can be reused."""
+    """Return a root's authority key identifier if that names the root's own serial number."""
     if root.issuer != root.subject:
         return None
     for extension in root.extensions:
         if isinstance(extension.value, x509.AuthorityKeyIdentifier):
             serial = extension.value.authority_cert_serial_number
-            if serial and 0 < serial < _SERIAL_LIMIT and serial == root.serial_number:
+            if serial is not None and serial == root.serial_number:
                 return extension.value
     return None
 

@@ -195,6 +195,8 @@ class SelfSigningRow(TypedDict):
 
     issued: str
     problem: str
+    #: Whether it renews a root that names its own serial number, and could not keep that.
+    drops_serial: bool
 
 
 class CertificateSummary(TypedDict):

@@ -41,6 +41,15 @@ class CaDates(TypedDict):
     next_update: str
 
 
+class FormerCrl(TypedDict):
+    """When the CRL of a CA's former key expires and is due. ``id`` is as in ``CaDates``."""
+
+    id: str
+    key_id: str
+    next_update: str
+    crl_due: str
+
+
 class ReportedCopy(TypedDict):
     """The internal return value ``ca_copy``. The controller's ``CaCopy`` describes its members."""
 
@@ -50,6 +59,7 @@ class ReportedCopy(TypedDict):
     crl_due: str
     certificate: str
     crls: list[dict[str, str]]
+    former: list[FormerCrl]
 
 
 #: Returns only ``ca_copy``, for an offline CA whose key is absent.

@@ -165,15 +165,16 @@ def _self_sign(task: HostTask[protocol.Options]) -> list[protocol.SelfSigningRow
     rows: list[protocol.SelfSigningRow] = []
     for request in task.read_relay(protocol.SELF_SIGN):
         try:
-            issued = _issue_self_signed(items_by_path[request["path"]], request, state_dir)
-            rows.append({"issued": issued, "problem": ""})
+            rows.append(_issue_self_signed(items_by_path[request["path"]], request, state_dir))
         except KeyopsError as error:
-            rows.append({"issued": "", "problem": str(error)})
+            rows.append({"issued": "", "problem": str(error), "drops_serial": False})
     return rows
 
 
-def _issue_self_signed(item: protocol.KeyItem, request: protocol.SelfSigningRequest, state_dir: str) -> str:
-    """Open the store of an item's key, and return the key's new self-signed certificate as PEM."""
+def _issue_self_signed(
+    item: protocol.KeyItem, request: protocol.SelfSigningRequest, state_dir: str
+) -> protocol.SelfSigningRow:
+    """Open the store of an item's key, and return the key's new self-signed certificate."""
     # Not at the top: most certificates come from a CA.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import self_signing
     from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import explain_missing_key

@@ -10,12 +10,13 @@ The items that a rotation skips without failing are exempt: absent ones, and tho
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import CaRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
@@ -37,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: Half of the time that an offline CA has for its next CRL.
 _OFFLINE_CRL_NOTICE = datetime.timedelta(days=30)
+_CRL_DISTRIBUTION_POINTS = "2.5.29.31"
 
 
 def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: ObservedVault) -> ObservedVault:
@@ -61,24 +63,53 @@ def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: Observe
     skipped = _find_skipped(vault, [key for key in keys if key.key_id in observed.departed]) - reassigned
     return replace(
         observed,
-        findings=(*observed.findings, *_find_expiring_crls(cas)),
+        findings=(*observed.findings, *_find_expiring_crls(cas, _find_crl_issuers(keys, recorded))),
         revoked=revoked,
         rolled_back=frozenset(rolled_back),
         skipped=skipped,
     )
 
 
-def _find_expiring_crls(cas: Iterable[CaRow]) -> Iterator[Finding]:
-    """Yield a finding for each CRL that the status shows as expired or overdue."""
+def _find_crl_issuers(keys: Sequence[ObservedKey], recorded: Mapping[str, observed_keys.ObservedKeys]) -> set[str]:
+    """Return the names of the CAs whose CRLs are known to be used. A ``crl_file`` may have that of any CA."""
+    has_members = any(key.declared.options.get("crl_file") for key in keys)
+    digests = {canonical.hash_bytes(found.der) for key in keys for found in key.certificates if _names_crl(found.der)}
+    certificates = [entry.certificate for entries in recorded.values() for entry in entries.values()]
+    return {found.issuer for found in certificates if found and (has_members or found.digest in digests)}
+
+
+def _names_crl(der: bytes) -> bool:
+    try:
+        return _CRL_DISTRIBUTION_POINTS in (certificate_parts.read(der, tolerant=True).extensions or {})
+    except FormatError:  # a CSR, or a certificate that no client can use
+        return False
+
+
+def _find_expiring_crls(cas: Iterable[CaRow], used: Collection[str]) -> Iterator[Finding]:
+    """Yield a finding for each CRL that the status shows as expired or overdue. ``used`` has names of CAs."""
     for ca in cas:
         if ca["mount"]:  # a PKI engine renews its CRL without a run, so the recorded dates prove nothing
             continue
         name = escape_controls(ca["name"])
         end = ca["crl_expires"] or ""
+        # Every CA signs a CRL, even if nothing reads it.
+        severity = "" if ca["name"] in used or ca["needed_from"] else "info"
         if ca["crl_state"] == "expired":
-            yield Finding(finding_kinds.CRL_EXPIRED, location=name, detail=f"its CRL expired on {end}", subject=end)
+            yield Finding(
+                finding_kinds.CRL_EXPIRED,
+                location=name,
+                detail=f"its CRL expired on {end}",
+                subject=end,
+                severity=severity,
+            )
         elif ca["crl_state"] == "overdue" or _is_ceremony_overdue(ca):
-            yield Finding(finding_kinds.CRL_EXPIRING, location=name, detail=f"its CRL expires on {end}", subject=end)
+            yield Finding(
+                finding_kinds.CRL_EXPIRING,
+                location=name,
+                detail=f"its CRL expires on {end}",
+                subject=end,
+                severity=severity,
+            )
 
 
 def _is_ceremony_overdue(ca: CaRow) -> bool:

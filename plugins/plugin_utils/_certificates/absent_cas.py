@@ -12,6 +12,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -78,7 +79,16 @@ def describe_ceremony(inventory: Sequence[str]) -> str:
 
 def read_copy(vault: Vault | None, host: str, key: str) -> CaCopy | None:
     """Return the vault's copy of the CA on a task's host."""
-    return ca_copies.read(vault, _name_host(host), key)
+    copy = ca_copies.read(vault, _name_host(host), key)
+    return drop_banned(vault, copy) if copy else None
+
+
+def drop_banned(vault: Vault | None, copy: CaCopy) -> CaCopy:
+    """Return a copy without the dates of its banned former keys, which sign no further CRL."""
+    if vault is None or not copy.former:
+        return copy
+    banned = standing.find_banned(vault, {crl["key_id"] for crl in copy.former})
+    return replace(copy, former=[crl for crl in copy.former if crl["key_id"] not in banned])
 
 
 def parse_copy(host: str, params: CaOptions, reported: object) -> CaCopy:
@@ -116,7 +126,7 @@ def has_expired(copy: CaCopy) -> bool:
 def find_due_time(copy: CaCopy) -> str:
     """Return the time from which a CA's CRL or its own certificate is due."""
     certificate_due = times.format_time(times.parse(copy.not_after) - due_dates.DEFAULT_AHEAD)
-    return min(certificate_due, copy.crl_due or certificate_due)
+    return min(certificate_due, copy.crl_due or certificate_due, *(crl["crl_due"] for crl in copy.former))
 
 
 def is_due(copy: CaCopy) -> bool:
@@ -127,7 +137,7 @@ def is_due(copy: CaCopy) -> bool:
 def describe_need(copy: CaCopy, inventory: Sequence[str]) -> str:
     """Return when an offline CA is needed, why, and with which command."""
     when = "now" if is_due(copy) else f"from {find_due_time(copy)}"
-    subject = "CRL" if copy.expires == copy.next_update else "certificate"
+    subject = {copy.not_after: "certificate", copy.next_update: "CRL"}.get(copy.expires, "former key's CRL")
     verb = "expired" if has_expired(copy) else "expires"
     return escape_controls(
         f"The offline CA {copy.path} on {copy.host or 'the controller'} is needed {when}: its {subject} {verb} at "
@@ -144,7 +154,7 @@ def may_stay_absent(vault: Vault | None, host: str, key: str | None = None, name
     if vault is None:
         return not named
     keys = observed_keys.read_all(vault, [host])[host]
-    copies = [copy for copy in ca_copies.read_all(vault) if copy.host == host]
+    copies = [drop_banned(vault, copy) for copy in ca_copies.read_all(vault) if copy.host == host]
     if key is not None:
         observed_keys.respell(keys, [key])
         keys = {key: keys[key]} if key in keys else {}

@@ -74,12 +74,9 @@ def renew_crls(
             upkeep.needs_task = True
             continue
         try:
-            path = issuer.renew_crl(context)
+            upkeep.renewed_crls += issuer.renew_crl(context)
         except KeyopsError as error:
             upkeep.errors[str(issuer.settings["certificate"])] = build_error_row(error)
-            continue
-        if path:
-            upkeep.renewed_crls.append(path)
 
 
 def record_dates(

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
@@ -203,7 +203,10 @@ def _describe_cas(vault: Vault, certificates: Iterable[Certificate], now: dateti
             mounts_by_id[current["id"]] = mount
 
     copies = ca_copies.read_all(vault) if by_ca else []
-    offline = {copy.id: copy for copy in copies if copy.is_offline}
+    offline = {copy.id: absent_cas.drop_banned(vault, copy) for copy in copies if copy.is_offline}
+    for copy in list(offline.values()):
+        for crl in copy.former:
+            offline.setdefault(crl["id"], replace(copy, next_update=crl["next_update"]))
 
     rows = []
     for (name, ca_id), issued in sorted(by_ca.items()):

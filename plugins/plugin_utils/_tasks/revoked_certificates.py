@@ -51,6 +51,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise HostFailed({**failure, "results": rows}) from error
 
     result = dict(reply.raw)
+    result.pop("renewed_crls", None)
     reported_copy = result.pop("ca_copy", None)
     if not task.check_mode:
         warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
@@ -75,9 +76,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise HostFailed({**result, "failed": True, "msg": message, "error_class": reply.relay})
 
     if task.params.get("offline") and not certificates:
-        task.show(
-            absent_cas.describe_need(absent_cas.parse_copy(task.host, task.params, reported_copy), task.inventory)
-        )
+        copy = absent_cas.drop_banned(task.vault, absent_cas.parse_copy(task.host, task.params, reported_copy))
+        task.show(absent_cas.describe_need(copy, task.inventory))
 
     return add_warnings(result, warnings)
 
@@ -97,7 +97,7 @@ def _handle_absence(task: ControllerTask[protocol.Options], failure: TaskResult)
     warnings = []
     if failure["error_class"] in absent_cas.KEY_ERRORS:
         reported = task.call(protocol.COPY, None).raw.get("ca_copy")
-        copy = absent_cas.parse_copy(task.host, params, reported)
+        copy = absent_cas.drop_banned(task.vault, absent_cas.parse_copy(task.host, params, reported))
         if not task.check_mode:
             warnings += absent_cas.keep_copy(task.vault, task.host, params, reported)
     if copy and absent_cas.has_expired(copy):

@@ -4,6 +4,7 @@
 """A CA's former key keeps revoking, lost records fail a compromise, and the audit reports an expiring CRL."""
 
 import datetime
+import re
 import shutil
 from pathlib import Path
 from unittest import mock
@@ -18,6 +19,8 @@ from plays import story
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_crls
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CrlContext
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 pytestmark = pytest.mark.system
@@ -94,7 +97,7 @@ def test_compromise_revokes_with_the_former_key(site):
 @pytest.mark.full
 def test_retire_host_revokes_with_the_former_key(site):
     site.replace_ca_key()
-    site.succeed("retire_host", keyops_host="web1", keyops_reason="scrapped")
+    assert "run rotate" in site.succeed("retire_host", keyops_host="web1", keyops_reason="scrapped").screen
     assert site.is_first_leaf_revoked()
 
 
@@ -180,11 +183,60 @@ def test_compromise_replaces_and_then_fails_for_lost_records(site):
     site.succeed("compromise", **site.theft)
 
 
+def test_compromise_fails_for_records_that_an_earlier_run_has_restarted(site):
+    shutil.rmtree(site.first_crl.parent)
+    site.recertify()
+    outcome = site.play("compromise", **site.theft)
+    assert not outcome.succeeded and f"missing from {site.first_crl.parent}" in outcome.message
+    site.succeed("compromise", **site.theft)
+
+
+def test_an_offline_root_is_needed_for_its_former_keys_crl(site):
+    site.leaf["issuer"]["authority"].update(offline=True, crl_days=30)
+    site.replace_ca_key()
+    due = re.search(r"is needed from (.{10})\S+ its former key's CRL", site.succeed("rotate").screen)
+    assert due and due[1] in site.play("status").screen
+    site.play("compromise", keyops_compromised_keys=[site.first_id], keyops_reason="stolen")
+    assert "former key's CRL" not in site.play("rotate").screen
+
+
+def test_a_renewal_names_only_the_crl_that_it_has_signed(site, monkeypatch):
+    site.replace_ca_key()
+    pass_time(monkeypatch, 6)
+    site.recertify()
+    pass_time(monkeypatch, 5)
+    settings = build_issuer(site.root)["authority"]
+    assert authority_crls.renew(settings, CrlContext(None, "/", False)) == [str(site.first_crl)]
+
+
+def test_a_former_key_in_rotation_dir_is_reported_until_it_is_moved(site):
+    kept = site.fleet.directory / "ca1" / "kept"
+    site.root["rotation_dir"] = str(kept)
+    assert "neither revokes" in site.succeed("rotate", "ca1", keyops_rotate_key_ids=[site.first_id]).output
+    for path in kept.glob(f"*.{site.first_id[:16]}"):
+        path.rename(kept.parent / path.name.removeprefix("ca1_"))
+    del site.root["rotation_dir"]
+    assert "neither revokes" not in site.succeed("rotate", "ca1").output
+    site.revoke(site.first_leaf)
+    assert site.is_first_leaf_revoked()
+
+
+def test_an_expired_crl_fails_the_audit_only_if_it_is_used(site, monkeypatch):
+    del site.leaf["issuer"]["authority"]["crl_url"]
+    site.recertify()
+    pass_time(monkeypatch, 31)
+    site.succeed("audit")
+    site.leaf["crl_file"] = str(site.fleet.directory / "crls.pem")
+    outcome = site.play("audit")
+    assert not outcome.succeeded and "KL053" in outcome.screen
+
+
 def test_the_audit_reports_an_expiring_crl(site, monkeypatch):
     pass_time(monkeypatch, 29)
     assert "KL054" in site.play("audit").screen
     pass_time(monkeypatch, 2)
-    assert "KL053" in site.play("audit").screen
+    outcome = site.play("audit")
+    assert not outcome.succeeded and "KL053" in outcome.screen
     site.succeed("rotate")
     screen = site.play("audit").screen
     assert "KL053" not in screen and "KL054" not in screen

@@ -74,6 +74,17 @@ def test_first_provision_writes_both_files(fleet):
     assert first.output.count(" keyops.lifecycle.revoked_certificates ") == 2
     assert not fleet.run("provision", limit="web1").changed
     assert not fleet.run("rotate").changed
+    Path(fleet.members[0]["crl_file"]).unlink()
+    screen = fleet.run("rotate", limit="web1").screen
+    assert "crl_file.pem: updated" in screen and "No key was changed" not in screen
+
+
+@pytest.mark.full
+def test_a_departure_updates_the_members(fleet):
+    item = fleet.add_member("web2", "alice", key_owner="alice@example.com", names=["alice@example.com"])
+    fleet.run("provision")
+    fleet.run("compromise", keyops_departed_owner="alice@example.com", keyops_reason="resigned")
+    assert "certificate revoked" in fleet.verify(item["certificate"])
 
 
 @pytest.mark.full

@@ -265,7 +265,7 @@ class TokenRotation(RotatingStore):
         if obstacle is None:
             return None
         if not renaming.can_relabel(capabilities):
-            return f"{obstacle}, so no successor can take this key's label. {_offer_new_label()}"
+            return f"{obstacle}, so no successor can take this key's label. {_offer_new_label(current)}"
         if not _only_signs(private):
             return f"{obstacle}. {_offer_recovery(current)}"
 

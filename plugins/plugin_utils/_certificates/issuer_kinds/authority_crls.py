@@ -48,8 +48,8 @@ def revoke(params: Options, certificates: Sequence[str], reason: str, context: C
     return {**result, "failed": True, "msg": message, "error_class": outcome.relay}
 
 
-def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
-    """Sign a new CRL if one is due, and return its path; else None.
+def renew(settings: Mapping[str, Any], context: CrlContext) -> list[str]:
+    """Sign the due CRLs of the CA's current and former keys, and return their paths.
 
     Of several concurrent callers, one signs. A CA without a directory of records gets no empty CRL, which would make
     revoked certificates valid again if the records are lost or elsewhere. New notes in the vault are compared with the
@@ -64,12 +64,12 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
         ca = ca_settings.load_ca(params)
     except KeyopsError as error:
         if not settings.get("crl_url"):
-            return None  # nothing is known to depend on a CRL, and the issuer's ``inspect`` reports the error
+            return []  # nothing is known to depend on a CRL, and the issuer's ``inspect`` reports the error
         raise type(error)(f"the CRL of a CA cannot be renewed: {error}. Correct issuer.authority") from error
 
     try:
         if not _needs_attention(params, ca, context) and not _has_former_key_to_attend(params, ca, context):
-            return None
+            return []
         has_records = Records(params["records"], params["certificate"], ca.key_id).exists()
         create_crl = has_records and bool(params["crl_url"])
         outcome = _run_revocation(params, [], "cessationOfOperation", context, create_crl)
@@ -78,8 +78,8 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> str | None:
     context.warnings.extend(outcome.warnings)
     # Another process may have signed it while this one waited for the lock.
     if not outcome.changed:
-        return None
-    return str(outcome.extra.get("crl") or cast("list[str]", outcome.extra["former_crls"])[0])
+        return []
+    return cast("list[str]", outcome.extra.get("renewed_crls") or [outcome.extra["crl"]])
 
 
 def _has_former_key_to_attend(params: Options, ca: CertificateAuthority, context: CrlContext) -> bool:

@@ -176,7 +176,7 @@ class AuthorityIssuer(Issuer):
             return None
         return crl_dates.describe(ca, Records(params["records"], params["certificate"], ca.key_id))
 
-    def renew_crl(self, context: CrlContext) -> str | None:
+    def renew_crl(self, context: CrlContext) -> list[str]:
         if self.needs_crl_task():
-            return None
+            return []
         return authority_crls.renew(self.settings, context)

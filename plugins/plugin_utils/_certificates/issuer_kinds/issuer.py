@@ -270,9 +270,9 @@ class Issuer(ABC):
         """Return the warnings that ``issue`` would cause, for check mode. ``check`` has passed."""
         return []
 
-    def renew_crl(self, context: CrlContext) -> str | None:
-        """Sign a new CRL if this collection keeps the CA's CRL and one is due, and return its path; else None."""
-        return None
+    def renew_crl(self, context: CrlContext) -> list[str]:
+        """Sign the CRLs that are due, if this collection keeps the CA's, and return their paths."""
+        return []
 
 
 def describe_unknown(given: Mapping[Any, object], known: Collection[str], noun: str) -> str:

@@ -73,10 +73,12 @@ class SelfSignedIssuer(Issuer):
         rows = context.call(SELF_SIGN, requests).results
         with explain_malformed_reply("its self-signed certificates"):
             for row in rows:
-                canonical.check_fields(row, {"issued": str, "problem": str}, "a row")
+                canonical.check_fields(row, {"issued": str, "problem": str, "drops_serial": bool}, "a row")
             if len(rows) != len(requests):
                 raise FormatError("the rows do not match the CSRs")
             for order, row in zip(orders, rows):
+                if row["drops_serial"]:
+                    context.warnings.append(self_signing.explain_dropped_serial(order["certificate"]))
                 if row["issued"] and order["usage"] == "certificate_signing":
                     context.warnings.extend(self_signing.warn_of_kept_serial(order["certificate"], row["issued"]))
 

@@ -10,6 +10,7 @@ only if its signature verifies, and the caller must compare the certificate with
 
 from __future__ import annotations
 
+import re
 from dataclasses import asdict, dataclass
 from typing import Any
 
@@ -20,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import FormerCrl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -32,7 +34,7 @@ except ImportError as error:
 
 _JOURNAL = canonical.hash_bytes(b"copies")
 _TEXTS = ("host", "key", "path", "id", "not_after", "next_update", "crl_due", "certificate")
-_FIELDS = {**dict.fromkeys(_TEXTS, str), "crls": list}
+_FIELDS = {**dict.fromkeys(_TEXTS, str), "crls": list, "former": list}
 
 
 @dataclass(frozen=True)
@@ -47,6 +49,7 @@ class CaCopy:
         next_update, crl_due: When its CRL expires and is due; empty if it has none.
         certificate: Its certificate and chain in PEM; empty unless it is offline.
         crls: If it is offline, ``certificate`` and ``crl`` in PEM for its current key and each former one.
+        former: If it is offline, the dates of the CRLs that its former keys renew.
     """
 
     host: str
@@ -58,6 +61,7 @@ class CaCopy:
     crl_due: str
     certificate: str
     crls: list[dict[str, str]]
+    former: list[FormerCrl]
 
     @property
     def is_offline(self) -> bool:
@@ -66,8 +70,8 @@ class CaCopy:
 
     @property
     def expires(self) -> str:
-        """When its certificate or its CRL expires, whichever is first."""
-        return min(self.not_after, self.next_update or self.not_after)
+        """When its certificate or one of its CRLs expires, whichever is first."""
+        return min(self.not_after, self.next_update or self.not_after, *(crl["next_update"] for crl in self.former))
 
 
 def read_all(vault: Vault | None) -> list[CaCopy]:
@@ -116,6 +120,12 @@ def parse(members: dict[str, Any]) -> CaCopy:
     if copy.next_update or copy.crl_due:
         times.parse(copy.next_update)
         times.parse(copy.crl_due)
+    for crl in copy.former:
+        canonical.check_fields(crl, dict.fromkeys(FormerCrl.__annotations__, str), "the dates of a CRL")
+        if not re.fullmatch("[0-9a-f]{64}", crl["key_id"]):
+            raise FormatError("the ID of a CA's former key is malformed")
+        times.parse(crl["next_update"])
+        times.parse(crl["crl_due"])
     for pair in copy.crls:
         canonical.check_fields(pair, {"certificate": str, "crl": str}, "the copy of a CRL")
         _check_signature(pair["certificate"], pair["crl"])

@@ -65,7 +65,7 @@ def inspect_issuer(issuer: dict, playbook_dir: str, now: datetime.datetime) -> I
     return registry.load(issuer).inspect(playbook_dir, now)
 
 
-def renew_crl(issuer: dict, playbook_dir: str, check_mode: bool) -> str | None:
+def renew_crl(issuer: dict, playbook_dir: str, check_mode: bool) -> list[str]:
     return registry.load(issuer).renew_crl(CrlContext(None, playbook_dir, check_mode))
 
 
@@ -225,7 +225,7 @@ def test_an_unknown_expiry_raises_nothing(ca: CaFiles) -> None:
     ca.certificate.unlink()
     status = inspect_issuer(build_issuer(ca), "/", times.now())
     assert status.not_after is None and status.warnings
-    assert renew_crl(build_issuer(ca), "/", False) is None
+    assert renew_crl(build_issuer(ca), "/", False) == []
     with pytest.raises(FileMissing):
         renew_crl(build_issuer(ca, crl_url=CRL_URL), "/", False)
 
@@ -236,14 +236,14 @@ def test_an_expired_crl_is_renewed(ca: CaFiles, monkeypatch: pytest.MonkeyPatch)
     (crl,) = ca.folder.glob("ca-records/*/crl.pem")
     shift_clock(monkeypatch, 45)
     options = ("-crl_check", "-CRLfile", str(crl), "-attime", str(int(times.now().timestamp())))
-    assert renew_crl(issuer, "/", True) == str(crl)
+    assert renew_crl(issuer, "/", True) == [str(crl)]
     assert "CRL has expired" in verify_with_openssl(ca.certificate, certificate, *options)
-    assert renew_crl(issuer, "/", False) == str(crl)
+    assert renew_crl(issuer, "/", False) == [str(crl)]
     assert "OK" in verify_with_openssl(ca.certificate, certificate, *options)
 
     for path in (crl, crl.with_suffix(".der")):
         path.unlink()
-        assert renew_crl(build_issuer(ca), "/", False) == str(crl)
+        assert renew_crl(build_issuer(ca), "/", False) == [str(crl)]
         assert path.exists()
 
 
@@ -264,7 +264,7 @@ def test_only_a_due_crl_needs_the_key_and_the_records(ca: CaFiles, monkeypatch: 
     with monkeypatch.context() as patch:
         for method in ("locked", "read_revocations", "is_in_use"):
             patch.setattr(Records, method, pytest.fail)
-        assert renew_crl(issuer, "/", False) is None
+        assert renew_crl(issuer, "/", False) == []
     shift_clock(monkeypatch, 11)
     with pytest.raises(KeyNotFound, match="cannot renew its CRL"):
         renew_crl(issuer, "/", False)
@@ -272,7 +272,7 @@ def test_only_a_due_crl_needs_the_key_and_the_records(ca: CaFiles, monkeypatch: 
 
 def test_an_unused_ca_gets_no_records(ca: CaFiles) -> None:
     context = CrlContext(None, "/", False)
-    assert registry.load(build_issuer(ca, crl_url=CRL_URL)).renew_crl(context) is None
+    assert registry.load(build_issuer(ca, crl_url=CRL_URL)).renew_crl(context) == []
     assert not (ca.folder / "ca-records").exists()
     assert "so its CRL is not renewed" in context.warnings[0]
 

@@ -134,6 +134,17 @@ def test_a_root_keeps_its_serial_number_only_if_it_names_it(bench, monkeypatch, 
         assert ("NSS" in str(result.get("warnings"))) == is_kept
 
 
+@pytest.mark.filterwarnings("ignore:Parsed a (negative )?serial number")
+def test_a_root_that_names_the_serial_number_0_is_renewed_with_a_warning(bench, monkeypatch):
+    root = declare(bench, "root", usage="certificate_signing", reuse_key=True)
+    extensions = ("-addext=subjectKeyIdentifier=hash", "-addext=authorityKeyIdentifier=keyid:always,issuer:always")
+    first = create_with_openssl(root, "/CN=root.example.com", "-set_serial", "0", *extensions)
+    bench.create_vault()
+    monkeypatch.setattr(times, "now", lambda: first.not_valid_after_utc)
+    assert "do not verify under it" in str(rotate(bench, root)["warnings"])
+    assert read(root).serial_number > 0
+
+
 def test_the_key_of_a_root_is_replaced_only_if_it_is_named(bench):
     root = declare(bench, "root", usage="certificate_signing", reuse_key=True)
     provision(bench, root)
