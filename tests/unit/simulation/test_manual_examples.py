@@ -129,7 +129,9 @@ def test_a_restored_host_is_told_to_add_the_chain_of_a_ca_on_another_host(reader
     office = reader.world.office
     reader.shared["keyops_recovery_groups"] = office.build_groups()
     reader.declare_ca()
-    reader.write_host("mail1", "keyops_keys: [{key: /etc/mail/a.key, purpose: smime_encryption, names: [a@b.example]}]")
+    reader.write_host(
+        "mail1", "keyops_keys: [{key: /etc/mail/a.key, purpose: smime_encryption, names: [a@example.com]}]"
+    )
     reader.run("provision")
     certificate = reader.etc / "mail/a.pem"
     shutil.rmtree(certificate.parent)
