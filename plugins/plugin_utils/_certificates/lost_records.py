@@ -8,16 +8,13 @@ The vault gets the dates of a CA's first CRL. So if it has any, new records are 
 
 from __future__ import annotations
 
-import os
-from collections.abc import Collection
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas, restarted_records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _TOPIC = "lost CA records"
@@ -37,36 +34,10 @@ def check(vault: Vault | None, reported: object, check_mode: bool) -> list[str]:
             warnings.append(f"It is unknown whether a CA has lost its records: {error}")
             continue
         if any(dates["next_update"] for dates in known.values()):
-            warnings += _note_loss(vault, escape_controls(started["path"]), check_mode)
+            run_notes.add(_TOPIC, escape_controls(started["path"]))
         if not check_mode:
             warnings += observed_cas.record(vault, started["dates"])
     return warnings
-
-
-def _note_loss(vault: Vault, path: str, check_mode: bool) -> list[str]:
-    run_notes.add(_TOPIC, path)
-    try:
-        if not check_mode:
-            restarted_records.add(vault, path)
-    except VaultError as error:
-        return [f"Later runs will not know that the CA's records in {path} were lost: {error}"]
-    return []
-
-
-def take_over(vault: Vault, crls: Collection[str], check_mode: bool) -> list[str]:
-    """Have this run, and no later one, report the losses noted for the CAs of these CRL files. Return warnings."""
-    used = run_notes.read(_TOPIC).union(os.path.dirname(crl) for crl in crls)
-    if not used:
-        return []
-    try:
-        lost = used & restarted_records.read(vault)
-        for path in lost:
-            run_notes.add(_TOPIC, path)
-        if lost and not check_mode:
-            restarted_records.withdraw(vault, lost)
-    except VaultError as error:
-        return [f"The vault's notes of lost CA records could not be read or updated: {error}"]
-    return []
 
 
 def list_remaining_steps() -> list[str]:

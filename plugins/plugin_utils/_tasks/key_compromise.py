@@ -108,7 +108,7 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
 
     revoked = _record_revocations(task, survey, key_ids, copies)  # 4
     remaining_steps = _list_remaining_steps(task, survey, key_ids, unknown, copies)
-    remaining_steps += _list_revocation_steps(task, revoked)
+    remaining_steps += revoked.list_remaining_steps() + lost_records.list_remaining_steps()
     disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
     if params["found"] is not None:
         remaining_steps += disks.steps
@@ -145,13 +145,6 @@ def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str])
     if left_out:
         task.warn(f"{len(left_out)} host(s) of another vault were not searched for copies, such as {left_out[0]}")
     return searches
-
-
-def _list_revocation_steps(task: ControllerTask[protocol.Options], revoked: revocations.RevocationStatus) -> list[str]:
-    """Return what remains to be done until the revocations are complete and lasting."""
-    for warning in lost_records.take_over(task.vault, revoked.crls, task.check_mode):
-        task.warn(warning)
-    return revoked.list_remaining_steps() + lost_records.list_remaining_steps()
 
 
 def _excuse_offline_cas(
@@ -193,7 +186,7 @@ def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Se
         task.vault, task.log, departures.normalize(owner), task.params, task.check_mode, task.inventory
     )
     outcome = departure.cancel() if task.params["returned"] else departure.record(owned, task.hosts)
-    remaining_steps = _list_revocation_steps(task, outcome.revoked)
+    remaining_steps = outcome.revoked.list_remaining_steps() + lost_records.list_remaining_steps()
     return {
         "changed": outcome.changed,
         "key_ids": [],

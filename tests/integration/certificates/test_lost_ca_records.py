@@ -157,8 +157,6 @@ def test_each_remedy_revokes_the_certificate_again(lost, tmp_path, remedy):
     elif remedy == "published":
         shutil.copy(next(tmp_path.glob("backup/*/crl.der")), lost.ca.folder)
     elif remedy == "compromise":
-        (step,) = lost.compromise("stolen")["left"]
-        assert "had records" in step
         assert not lost.compromise("stolen")["left"]
     else:
         lost.refresh(certificates=[path.read_text() for path in lost.records.glob("*/noted/*.pem")])

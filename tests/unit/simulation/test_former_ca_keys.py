@@ -183,14 +183,6 @@ def test_compromise_replaces_and_then_fails_for_lost_records(site):
     site.succeed("compromise", **site.theft)
 
 
-def test_compromise_fails_for_records_that_an_earlier_run_has_restarted(site):
-    shutil.rmtree(site.first_crl.parent)
-    site.recertify()
-    outcome = site.play("compromise", **site.theft)
-    assert not outcome.succeeded and f"missing from {site.first_crl.parent}" in outcome.message
-    site.succeed("compromise", **site.theft)
-
-
 def test_an_offline_root_is_needed_for_its_former_keys_crl(site):
     site.leaf["issuer"]["authority"].update(offline=True, crl_days=30)
     site.replace_ca_key()
