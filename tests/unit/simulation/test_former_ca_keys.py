@@ -183,7 +183,8 @@ def test_compromise_replaces_and_then_fails_for_lost_records(site):
     site.succeed("compromise", **site.theft)
 
 
-def test_an_offline_root_is_needed_for_its_former_keys_crl(site):
+def test_an_offline_root_is_needed_for_its_former_keys_crl(site, monkeypatch):
+    pass_time(monkeypatch, 1)  # otherwise both keys may sign their CRLs in the same second
     site.leaf["issuer"]["authority"].update(offline=True, crl_days=30)
     site.replace_ca_key()
     due = re.search(r"is needed from (.{10})\S+ its former key's CRL", site.succeed("rotate").screen)
