@@ -19,19 +19,22 @@ description:
     add it.
 options:
   _terms:
-    description: The directory.
+    description:
+      - The directory.
+      - A relative path starts at the working directory, which is the project in AWX and CI. If nothing is there, it
+        starts at the directory that contains the inventory.
     type: list
     elements: path
     required: true
 """
 
 EXAMPLES = r"""
-- name: Define a recovery group from the directory agents next to the inventory
+- name: Define a recovery group from the project's directory agents
   ansible.builtin.set_fact:
     keyops_recovery_groups:
       - name: security-office
         threshold: 2
-        agents: "{{ lookup('keyops.lifecycle.agents', inventory_dir ~ '/agents') }}"
+        agents: "{{ lookup('keyops.lifecycle.agents', 'agents') }}"
 """
 
 RETURN = r"""
@@ -41,12 +44,15 @@ _raw:
   elements: dict
 """
 
+import os
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
 import yaml
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
+from ansible.utils.display import Display
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import agent_files, controller_paths
 
@@ -60,7 +66,23 @@ class LookupModule(LookupBase):
         self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any
     ) -> list[list[dict[str, Any]]]:
         """Return one list of recovery agents for each directory in ``terms``, which has one YAML file per agent."""
-        return [_read_agents(Path(controller_paths.resolve(str(term)))) for term in terms]
+        inventories = (variables or {}).get("ansible_inventory_sources") or ()
+        return [_read_agents(_find_directory(str(term), inventories)) for term in terms]
+
+
+def _find_directory(path: str, inventories: Iterable[str]) -> Path:
+    """Look in the working directory, and then next to the inventory, since a scheduled job may start anywhere."""
+    directory = Path(controller_paths.resolve(path))
+    nearby = {(Path(source).parent / path).resolve() for source in inventories if os.path.exists(source)}
+    others = sorted(other for other in nearby if os.path.isdir(other) and other != directory.resolve())
+    if not path or not others:
+        return directory
+    if os.path.lexists(directory):
+        Display().warning(f"agents: {directory} is used, and not {others[0]}; to choose, give an absolute path")
+        return directory
+    if len(others) > 1:
+        raise AnsibleLookupError(f"agents: {path} may be {others[0]} or {others[1]}; give an absolute path")
+    return others[0]
 
 
 def _read_agents(directory: Path) -> list[dict[str, Any]]:

@@ -65,7 +65,7 @@ EXAMPLES = r"""
       path: /srv/keyops/vault.db
     recovery_groups:
       - name: office
-        agents: "{{ lookup('keyops.lifecycle.agents', inventory_dir ~ '/agents') }}"
+        agents: "{{ lookup('keyops.lifecycle.agents', 'agents') }}"
         lost: [anna]
         successors: {anna: berta}
   register: agents

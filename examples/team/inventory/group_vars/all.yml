@@ -5,7 +5,7 @@ keyops_strict: true
 keyops_recovery_groups:
   - name: office
     threshold: 2
-    agents: "{{ lookup('keyops.lifecycle.agents', inventory_dir ~ '/../agents') }}"
+    agents: "{{ lookup('keyops.lifecycle.agents', 'agents') }}"
 
 # The server is the one in BAO_ADDR and BAO_CACERT. Each playbook uses only the login of its duty.
 keyops_vault:
