@@ -7,6 +7,7 @@
 - Items may share a file. All of them become pending before it is written, so a kill loses no notification.
 - CRLs are written first, so that a service never finds a new root without its CRL.
 - A problem with one file leaves that file as it is, and does not affect the others.
+- Services are not notified while their key is unusable. That is an error, because they may still accept a revoked peer.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     served_keys,
     served_notes,
@@ -73,11 +75,14 @@ class _Update:
 
     def run(self) -> FlowResult[None, protocol.TrustRow]:
         """Update each file."""
-        for file in self._list_files(self._read_keys()):
+        keys = self._read_keys()
+        for file in self._list_files(keys):
             try:
                 self._update_file(file)
             except KeyopsError as error:
                 self._fail(file, {"class": type(error).__name__, "message": str(error)})
+        for key in keys:
+            self._report_blocked_notification(key)
         return FlowResult(bool(self._diff), list(self._rows.values()), self._diff, warnings=self._warnings)
 
     def _read_keys(self) -> list[ServedKey]:
@@ -97,6 +102,26 @@ class _Update:
                 row["error"] = {"class": type(error).__name__, "message": str(error)}
             keys.append(key)
         return keys
+
+    def _report_blocked_notification(self, key: ServedKey) -> None:
+        """Fail a key whose services may be running with earlier files, and cannot be notified."""
+        row = self._rows[key.item["key"]]
+        if key.version or row["error"] or not row["pending"]:
+            return
+        note = served_notes.read(self._state_dir, key.item["key"])
+        if not (key.mismatch or (note and note.version)):  # it still awaits its first certificate
+            return
+
+        cause = "its certificate is another key's" if key.mismatch else "the key or its certificate is missing"
+        repair = offer("Run provision for a matching certificate", "run", playbook="provision")
+        message = (
+            f"{key.item['key']}: its services cannot load the current roots and CRLs, and may still accept a revoked "
+            f"peer, because {cause}. If the key was removed or overwritten, put it back. {repair}, and run this again"
+        )
+        if self._task.check_mode:  # a real run may have repaired the key by now
+            self._warnings.append(message)
+        else:
+            row["error"] = {"class": StateError.__name__, "message": message}
 
     def _list_files(self, keys: list[ServedKey]) -> list[_File]:
         files: dict[tuple[str, str], _File] = {}

@@ -240,6 +240,36 @@ def test_all_services_of_a_file_are_notified_after_a_kill(fleet, monkeypatch):
 
 
 @pytest.mark.full
+@pytest.mark.parametrize("damage", ["other certificate", "no certificate", "other key", "no key"])
+def test_compromise_fails_until_the_services_have_the_crl(fleet, tmp_path, damage):
+    member = fleet.members[0]
+    manager = add_services(fleet)
+    files = {"web1": [member["key"], member["certificate"]]}
+    manager.write("first", services.Service(files, {"crl_file": member["crl_file"]}, "active"))
+    fleet.run("provision")
+    stolen = shutil.copy(fleet.members[1]["certificate"], tmp_path)
+    incident = {"keyops_compromised_certificate": stolen, "keyops_reason": "theft"}
+
+    path = Path(member["key" if damage.endswith("key") else "certificate"])
+    backup = path.rename(tmp_path / "backup")
+    if damage == "other certificate":
+        shutil.copy(path.with_name("api.pem"), path)
+    elif damage == "other key":
+        openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", str(path))
+    for _attempt in range(2):
+        fleet.run("compromise", "may still accept a revoked peer", **incident)
+    assert [manager.read(name).loads for name in manager.list_names()] == [1, 2]
+
+    if damage.endswith("key"):
+        backup.rename(path)
+    else:
+        fleet.run("provision")
+    fleet.run("compromise", **incident)
+    assert manager.get_served_path("crl_file").read_text() == fleet.read("crl_file")
+    assert "certificate revoked" in fleet.verify(stolen)
+
+
+@pytest.mark.full
 def test_controller_ca_and_warning_of_an_unlisted_root(tmp_path):
     fleet = NewFleet(tmp_path, "ca1", "web1", "web2")
     root = fleet.declare("ca1", "root", "ca", "self_signed")

@@ -66,9 +66,6 @@ def check_thieves_are_rejected(step: Transition) -> Iterator[str]:
             continue
         for tier, key in zip(("member", "intermediate", "root"), _list_keys(step, chain)):
             for server in step.world.mesh.members if key.key_id in stolen else ():
-                if f"{server.items[MEMBER_KEY]['key']}, so no service is notified" in step.outcome.screen:
-                    yield "mesh: a warning names a service that a reload would break"
-                    continue
                 error = _find_error(step, step.after, server, chain)
                 require(error, "mesh: thief accepted", f"{server.name} accepts the stolen {tier} key {key.name}")
                 yield f"mesh: OpenSSL rejects a stolen {tier} key{' as revoked' if 'revoked' in error else ''}"
@@ -101,7 +98,9 @@ def check_offline_root_is_not_missed(step: Transition) -> Iterator[str]:
         return
     for failure in step.outcome.failures:
         is_missed = failure.get("unreachable") and failure["host"] == mesh.root_host.name
-        require(not is_missed or _is_root_overdue(step), "mesh: offline root", f"{step.run.playbook} fails for its host")
+        require(
+            not is_missed or _is_root_overdue(step), "mesh: offline root", f"{step.run.playbook} fails for its host"
+        )
     if step.outcome.succeeded and not step.run.limit:
         yield f"mesh: {step.run.playbook} succeeds without the root"
 
