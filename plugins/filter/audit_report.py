@@ -12,7 +12,7 @@ short_description: Convert the result of a fleet audit to HTML, SARIF or metrics
 version_added: 1.0.0
 description:
   - Converts the value C(audit) that M(keyops.lifecycle.fleet_audit) returns to an HTML page, SARIF 2.1.0, Prometheus
-    metrics, or a cryptography bill of materials in CycloneDX 1.6.
+    metrics, JUnit XML, or a cryptography bill of materials in CycloneDX 1.6.
   - The page is self-contained and makes no network requests. All values are escaped.
 author: keyops.lifecycle maintainers (@keyops)
 positional: form, history, title
@@ -22,9 +22,9 @@ options:
     type: dict
     required: true
   form:
-    description: The output format. V(cbom) was added in version 1.1.0.
+    description: The output format. V(cbom) was added in version 1.1.0, and V(junit) in 1.3.0.
     type: str
-    choices: [page, sarif, metrics, cbom]
+    choices: [page, sarif, metrics, cbom, junit]
     required: true
   history:
     description: C(time) and C(summary) of past audits, oldest first, for the page's history chart.
@@ -48,7 +48,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 _value:
-  description: Text of the page or of the metrics; for V(sarif) and V(cbom) a dictionary.
+  description: Text of the page, the metrics or the XML; for V(sarif) and V(cbom) a dictionary.
   type: raw
 """
 
@@ -58,16 +58,16 @@ from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import HistoryEntry, Outcome
 
-_FORMS = ("page", "sarif", "metrics", "cbom")
+_FORMS = ("page", "sarif", "metrics", "cbom", "junit")
 
 
 def audit_report(
     audit: Outcome, form: str, history: Sequence[HistoryEntry] = (), title: str = "Private keys"
 ) -> object:
-    """Render the result of the module fleet_audit as an HTML page, SARIF, Prometheus metrics or a CBOM.
+    """Render the result of the module fleet_audit as an HTML page, SARIF, Prometheus metrics, a CBOM or JUnit XML.
 
     Args:
-        form: ``page``, ``sarif``, ``metrics`` or ``cbom``.
+        form: ``page``, ``sarif``, ``metrics``, ``cbom`` or ``junit``.
         history: The summaries of past audits, for the chart on the HTML page.
 
     Raises:
@@ -76,6 +76,7 @@ def audit_report(
     # Imported here: Ansible loads all filters together, and these modules would add about 250 ms to every run.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.audit_outcome import FORMAT
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_cbom import build_cbom
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_junit import stream_junit
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
@@ -86,6 +87,8 @@ def audit_report(
         raise AnsibleFilterError(f"audit_report: expected a result of fleet_audit in the format {FORMAT}")
     if form == "page":
         return render_page(audit, history, title)
+    if form == "junit":
+        return "".join(stream_junit(audit))
     if form == "cbom":
         return build_cbom(audit)
     return build_sarif(audit) if form == "sarif" else render_metrics(audit)

@@ -13,8 +13,8 @@ short_description: "Internal: Write the last audit as an HTML report, SARIF and 
 version_added: 1.0.0
 description:
   - Runs on the controller only. It reads the result that M(keyops.lifecycle.fleet_audit) saved in O(audit_dir), and
-    writes an HTML page, SARIF 2.1.0, a CycloneDX 1.6 CBOM and metrics for Prometheus. It does not use Ansible
-    templating, so it is fast even for large fleets.
+    writes an HTML page, SARIF 2.1.0, JUnit XML, a CycloneDX 1.6 CBOM and metrics for Prometheus. It does not use
+    Ansible templating, so it is fast even for large fleets.
   - Each file is written atomically. If a saved audit file is damaged, the error names it.
 options:
   audit_dir:
@@ -23,8 +23,8 @@ options:
     required: true
   report_dir:
     description:
-      - Directory for C(report.html), C(audit.sarif), C(cbom.json) and, unless it is O(audit_dir), a copy of
-        C(audit.json). Only their owner can read the directory and these files. The default is O(audit_dir).
+      - Directory for C(report.html), C(audit.sarif), C(junit.xml), C(cbom.json) and, unless it is O(audit_dir), a copy
+        of C(audit.json). Only their owner can read the directory and these files. The default is O(audit_dir).
     type: path
   title:
     description: Title of the page.

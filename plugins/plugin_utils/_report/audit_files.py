@@ -162,18 +162,23 @@ def build_streamed_json_file(path: str, build: Callable[[], object]) -> NewFile:
 
     ``build`` returns the value to encode. It is called each time the file is compared or written.
     """
-    return NewFile(path, b"", extra_chunks=_StreamedJson(build))
+    return NewFile(path, b"", extra_chunks=_Chunks(lambda: _encode_json(build())))
+
+
+def build_streamed_text_file(path: str, stream: Callable[[], Iterator[str]]) -> NewFile:
+    """Prepare a UTF-8 file from the text that ``stream`` yields each time the file is compared or written."""
+    return NewFile(path, b"", extra_chunks=_Chunks(lambda: map(str.encode, stream())))
 
 
 @dataclass(frozen=True)
-class _StreamedJson:
-    """The JSON encoding of a value in chunks, which can be iterated more than once."""
+class _Chunks:
+    """A file's content in chunks, which can be iterated more than once."""
 
-    build: Callable[[], object]
+    generate: Callable[[], Iterator[bytes]]
 
     def __iter__(self) -> Iterator[bytes]:
-        """Build the value again, and return an iterator over the chunks of its JSON encoding."""
-        return _encode_json(self.build())
+        """Generate the content again."""
+        return self.generate()
 
 
 def _encode_json(value: object) -> Iterator[bytes]:

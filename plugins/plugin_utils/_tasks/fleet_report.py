@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_cbom import build_cbom
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_junit import stream_junit
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
@@ -24,7 +25,7 @@ _METRICS_MODE = 0o644
 
 @pause_garbage_collector()
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Write the HTML report, the SARIF log, the CBOM and the Prometheus metrics for the last stored audit.
+    """Write the HTML report, the SARIF log, the CBOM, JUnit XML and the Prometheus metrics for the last stored audit.
 
     Raises:
         FileError: A file of the audit is damaged, or a file cannot be written.
@@ -48,6 +49,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         audit_files.build_streamed_json_file(f"{report_dir}/audit.sarif", lambda: build_sarif(outcome, iter)),
         audit_files.build_streamed_json_file(f"{report_dir}/cbom.json", lambda: build_cbom(outcome, iter)),
         audit_files.build_text_file(metrics_file, render_metrics(outcome), _METRICS_MODE),
+        audit_files.build_streamed_text_file(f"{report_dir}/junit.xml", lambda: stream_junit(outcome)),
     ]
     if os.path.realpath(report_dir) != os.path.realpath(audit_dir):
         files.append(audit_files.build_streamed_json_file(f"{report_dir}/{audit_files.OUTCOME}", lambda: outcome))

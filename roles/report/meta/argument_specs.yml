@@ -7,7 +7,7 @@ argument_specs:
     short_description: Report the last audit as HTML, SARIF and metrics
     description:
       - Writes the result of the role audit as a self-contained page (C(report.html)), as C(audit.sarif) (SARIF 2.1.0),
-        as C(cbom.json) (CycloneDX 1.6), and as
+        as C(cbom.json) (CycloneDX 1.6), as C(junit.xml) (JUnit XML), and as
         metrics for the Prometheus textfile collector. By default they are in the same directory as C(audit.json).
     options:
       keyops_audit_dir:

@@ -54,7 +54,7 @@ def test_beside_a_folder_of_inventories(tmp_path: Path, inventory: Path) -> None
     code, text = run(tmp_path, f"{inventory}/", "keyops.lifecycle.audit", "-e", json.dumps(settings))
     assert code == 0, text
     assert {path.name for path in (tmp_path / "keyops-audit").iterdir()} == {
-        *("audit.json", "audit.sarif", "cbom.json", "history", "keyops_audit.prom", "report.html")
+        *("audit.json", "audit.sarif", "cbom.json", "history", "junit.xml", "keyops_audit.prom", "report.html")
     }
     assert [path.name for path in inventory.rglob("*")] == ["site", "hosts"]
 

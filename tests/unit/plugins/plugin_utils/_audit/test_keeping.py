@@ -194,6 +194,7 @@ def test_a_report_is_written_once(keep, folder, tmp_path) -> None:
         "report.html",
         "audit.sarif",
         "cbom.json",
+        "junit.xml",
         "keys.prom",
         "audit.json",
     }
@@ -206,6 +207,7 @@ def test_a_report_is_written_once(keep, folder, tmp_path) -> None:
         "audit.json",
         "audit.sarif",
         "cbom.json",
+        "junit.xml",
         "report.html",
     ]
 
