@@ -6,6 +6,7 @@
 - name: Require a host to work on
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
+    __keyops_result_of: archive
     __keyops_runs_on: hosts
     __keyops_required: [keyops_keys, keyops_recovery_groups]
 
@@ -25,6 +26,11 @@
         - name: Keep the failure
           ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
+        - name: Save the result
+          ansible.builtin.import_tasks: tasks/result.yml
+          vars:
+            __keyops_result_of: archive
+
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml
           vars:

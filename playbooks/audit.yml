@@ -6,6 +6,7 @@
 - name: Require a host to work on
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
+    __keyops_result_of: audit
     __keyops_runs_on: hosts
 
 - name: Audit and report
@@ -14,41 +15,48 @@
   strategy: ansible.builtin.linear
   gather_facts: false
   tasks:
-    - name: Audit
-      ansible.builtin.import_role:
-        name: keyops.lifecycle.audit
-      vars:
-        keyops_audit_verdict: false
+    - name: Report, and save the result even after a failure
+      block:
+        - name: Audit
+          ansible.builtin.import_role:
+            name: keyops.lifecycle.audit
+          vars:
+            keyops_audit_verdict: false
 
-    - name: Report
-      ansible.builtin.import_role:
-        name: keyops.lifecycle.report
-      vars:
-        __keyops_has_warned_of_inventory: true
+        - name: Report
+          ansible.builtin.import_role:
+            name: keyops.lifecycle.report
+          vars:
+            __keyops_has_warned_of_inventory: true
 
-    - name: Show the findings
-      ansible.builtin.debug:
-        msg: "{{ __keyops_lines.splitlines() }}"
-      vars:
-        __keyops_lines: |-
-          {% set audit = keyops_audit.audit %}
-          {% set total = audit.summary.findings.values() | sum %}
-          {{ audit.summary['keys'] }} key(s) on {{ audit.summary.hosts_audited }} of {{ audit.summary.hosts }} host(s), {{ total }} finding(s).
-          {% if audit.status %}
-          Archived keys: {{ audit.status.counts.recoverable }} recoverable, {{ audit.status.counts.not_recoverable }} not recoverable.
-          {% endif %}
-          {% for note in audit.notes %}
-          Note: {{ note }}
-          {% endfor %}
-          {% for row in audit.findings[:10] %}
-          {{ row.severity }} {{ row.id }} {{ [row.host or 'vault', row.place] | select | join(':') }}: {{ row.title }}
-          {% endfor %}
-          {{ (total - 10) ~ ' more finding(s) are in the report.' if total > 10 else '' }}
-      run_once: true
+        - name: Show the findings
+          ansible.builtin.debug:
+            msg: "{{ __keyops_lines.splitlines() }}"
+          vars:
+            __keyops_lines: |-
+              {% set audit = keyops_audit.audit %}
+              {% set total = audit.summary.findings.values() | sum %}
+              {{ audit.summary['keys'] }} key(s) on {{ audit.summary.hosts_audited }} of {{ audit.summary.hosts }} host(s), {{ total }} finding(s).
+              {% if audit.status %}
+              Archived keys: {{ audit.status.counts.recoverable }} recoverable, {{ audit.status.counts.not_recoverable }} not recoverable.
+              {% endif %}
+              {% for note in audit.notes %}
+              Note: {{ note }}
+              {% endfor %}
+              {% for row in audit.findings[:10] %}
+              {{ row.severity }} {{ row.id }} {{ [row.host or 'vault', row.place] | select | join(':') }}: {{ row.title }}
+              {% endfor %}
+              {{ (total - 10) ~ ' more finding(s) are in the report.' if total > 10 else '' }}
+          run_once: true
 
-    - name: Fail if a finding reaches keyops_audit_fail_at
-      ansible.builtin.import_role:
-        name: keyops.lifecycle.audit
-        tasks_from: verdict.yml
-      vars:
-        __keyops_audit_reported: true
+        - name: Fail if a finding reaches keyops_audit_fail_at
+          ansible.builtin.import_role:
+            name: keyops.lifecycle.audit
+            tasks_from: verdict.yml
+          vars:
+            __keyops_audit_reported: true
+      always:
+        - name: Save the result
+          ansible.builtin.import_tasks: tasks/result.yml
+          vars:
+            __keyops_result_of: audit

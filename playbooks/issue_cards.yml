@@ -13,6 +13,8 @@
 
 - name: Generate, archive and certify the keys
   ansible.builtin.import_playbook: provision.yml
+  vars:
+    __keyops_sets_no_result: true
 
 - name: Import the keys into the cards
   ansible.builtin.import_playbook: deliver.yml

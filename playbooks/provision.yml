@@ -8,6 +8,7 @@
 - name: Require a host to work on
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
+    __keyops_result_of: provision
     __keyops_runs_on: hosts
     __keyops_required: [keyops_keys]
 

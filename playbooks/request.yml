@@ -15,6 +15,7 @@
 - name: Require a known host in keyops_host
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
+    __keyops_result_of: request
     __keyops_runs_on: host
 
 - name: Request archived keys
@@ -45,6 +46,11 @@
         - name: Keep the failure
           ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
+        - name: Save the result
+          ansible.builtin.import_tasks: tasks/result.yml
+          vars:
+            __keyops_result_of: request
+
         - name: Summarize
           ansible.builtin.import_tasks: tasks/summary.yml
           vars:

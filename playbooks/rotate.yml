@@ -10,6 +10,7 @@
 - name: Require a host to work on
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
+    __keyops_result_of: rotate
     __keyops_runs_on: hosts
     __keyops_required: [keyops_keys]
 

@@ -9,6 +9,7 @@
 - name: Require localhost within the limit
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
+    __keyops_result_of: status
     __keyops_runs_on: controller
 
 - name: Show the status of the archive
@@ -17,30 +18,37 @@
   gather_facts: false
   vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml]
   tasks:
-    - name: Read the inventory
-      ansible.builtin.import_tasks: tasks/sample_hosts.yml
+    - name: Report, and save the result even after a failure
+      block:
+        - name: Read the inventory
+          ansible.builtin.import_tasks: tasks/sample_hosts.yml
 
-    - name: Compare the vault with the current agents
-      keyops.lifecycle.archive_status:
-        vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', hosts=__keyops_samples.vault) }}"
-        recovery_groups: "{{ __keyops_all_groups }}"
-        find: "{{ keyops_find | default(omit) }}"
-        dest: "{{ keyops_status_file | default(omit) }}"
-      register: __keyops_status
+        - name: Compare the vault with the current agents
+          keyops.lifecycle.archive_status:
+            vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', hosts=__keyops_samples.vault) }}"
+            recovery_groups: "{{ __keyops_all_groups }}"
+            find: "{{ keyops_find | default(omit) }}"
+            dest: "{{ keyops_status_file | default(omit) }}"
+          register: __keyops_status
 
-    - name: Show the status
-      ansible.builtin.debug:
-        msg: "{{ __keyops_status.lines }}"
+        - name: Show the status
+          ansible.builtin.debug:
+            msg: "{{ __keyops_status.lines }}"
 
-    - name: Warn of mistakes in the inventory
-      keyops.lifecycle.inventory_check:
-      when: not (keyops_strict | default(false) | bool)
+        - name: Warn of mistakes in the inventory
+          keyops.lifecycle.inventory_check:
+          when: not (keyops_strict | default(false) | bool)
 
-    - name: Fail if a key is not recoverable, or a volume has lost its protection
-      ansible.builtin.fail:
-        msg: >-
-          {{ __keyops_status.status.stale
-             or (__keyops_status.not_recoverable ~ ' archived key(s) cannot be recovered today.' if __keyops_status.not_recoverable
-                 else __keyops_status.unprotected_volumes ~ ' volume(s) have no working disk key.')
-                ~ ' The status above says why, and what to do next.' }}
-      when: __keyops_status.not_recoverable > 0 or __keyops_status.unprotected_volumes > 0 or __keyops_status.status.stale is not none
+        - name: Fail if a key is not recoverable, or a volume has lost its protection
+          ansible.builtin.fail:
+            msg: >-
+              {{ __keyops_status.status.stale
+                 or (__keyops_status.not_recoverable ~ ' archived key(s) cannot be recovered today.' if __keyops_status.not_recoverable
+                     else __keyops_status.unprotected_volumes ~ ' volume(s) have no working disk key.')
+                    ~ ' The status above says why, and what to do next.' }}
+          when: __keyops_status.not_recoverable > 0 or __keyops_status.unprotected_volumes > 0 or __keyops_status.status.stale is not none
+      always:
+        - name: Save the result
+          ansible.builtin.import_tasks: tasks/result.yml
+          vars:
+            __keyops_result_of: status

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Ansible skips a play that has no hosts, and reports success. So a playbook imports this play first, and names in
-# __keyops_runs_on the hosts that it needs. This play has a host under any --limit, runs one task, and contacts no host.
+# __keyops_runs_on the hosts that it needs. This play has a host under any --limit, runs each task once, and contacts no host.
 - name: Check the hosts and the limit
   hosts: localhost:all  # not a template, so that ansible_play_hosts_all is valid in the keyword below
   # With an empty inventory, Ansible accepts a limit that matches nothing. No task can run then, but a keyword can fail.
@@ -14,6 +14,9 @@
     ansible_connection: local
     ansible_become: false
   tasks:
+    - name: Count the playbook as failed until it saves its result
+      ansible.builtin.import_tasks: ../tasks/{{ 'start_result' if __keyops_result_of is defined else 'nothing' }}.yml
+
     - name: Check that there are hosts to work on
       keyops.lifecycle.inventory_check:
         runs_on: "{{ __keyops_runs_on }}"

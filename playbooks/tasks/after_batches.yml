@@ -12,6 +12,12 @@
   keyops.lifecycle.inventory_check:
   run_once: true
 
+- name: Save the result
+  ansible.builtin.import_tasks: result.yml
+  vars:
+    __keyops_result_of: "{{ __keyops_role }}"
+    __keyops_after_batches: true
+
 - name: Summarize
   ansible.builtin.import_tasks: summary.yml
   vars:

@@ -13,6 +13,11 @@
     - name: Keep the failure
       ansible.builtin.import_tasks: keep_failure.yml
   always:
+    - name: Save the result
+      ansible.builtin.import_tasks: result.yml
+      vars:
+        __keyops_result_of: "{{ __keyops_role }}"
+
     - name: Summarize
       ansible.builtin.import_tasks: summary.yml
       vars:

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -29,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import job_artifact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import inventory_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.inventory_check import Host
 
@@ -45,6 +47,9 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         """Check the inventory, unless a role of this collection has included this one and does it itself."""
+        if job_artifact.REQUEST in self._variables:
+            read_variable = partial(evaluate, self._templar, self._variables)
+            return job_artifact.run(self._variables, read_variable, lockstep=not self._lets_hosts_run_ahead())
         if self._variables.get(_EXCUSES_OFFLINE_HOST) and task.is_offline_host(task.host):
             return {"changed": False, "results": []}
         if repeated_failures.REQUEST in self._variables:
@@ -60,8 +65,7 @@ class ActionModule(LifecycleAction):
         if in_batches:  # the playbook checks once for all batches
             return {"changed": False, "results": []}
         if task.params["runs_on"] is not None:
-            warnings = self._require_hosts(task, task.params["runs_on"])
-            return {"changed": False, "results": [], "warnings": warnings}
+            return self._require_hosts(task, task.params["runs_on"])
         if task.params["pattern"] is None:
             names = task.params["hosts"] or self._variables["ansible_play_hosts_all"]
             hosts = list(self._read_hosts(names))
@@ -79,8 +83,8 @@ class ActionModule(LifecycleAction):
         if task.params["strict"] or len(names) > 1:  # the option has the first host's value
             inventory_check.run(task, list(self._read_hosts(names)))
 
-    def _require_hosts(self, task: ControllerTask[Options], runs_on: str) -> list[str]:
-        """Raise InventoryMistake unless the later plays have the hosts that they need, and return warnings."""
+    def _require_hosts(self, task: ControllerTask[Options], runs_on: str) -> TaskResult:
+        """Raise InventoryMistake unless the later plays have the hosts that they need; return the task's result."""
         play_variables = self._read_play_variables()
         if runs_on == "hosts" and batch_sizes.VARIABLE in play_variables:
             batch_sizes.require_valid(evaluate(self._templar, play_variables, batch_sizes.VARIABLE))
@@ -106,7 +110,9 @@ class ActionModule(LifecycleAction):
         if "keyops_exports" in task.params["variables"]:
             for host in self._read_hosts(run.included):
                 inventory_check.check_card_algorithms(host)
-        return warnings
+        if job_artifact.PLAYBOOK in self._variables and runs_on == "hosts" and required_hosts.excludes_all_targets(run):
+            return {**job_artifact.finish_without_hosts(self._variables), "warnings": warnings}
+        return {"changed": False, "results": [], "warnings": warnings}
 
     def _read_hosts(self, names: Iterable[str]) -> Iterator[Host]:
         """Yield each named host with its unevaluated variables."""

@@ -63,6 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     host_remedies,
     hsm_keys,
     id_file,
+    run_heads,
     run_logins,
     shared_hsms,
     validation,
@@ -442,6 +443,7 @@ class LifecycleAction(ModuleRunner):
             self._vaults = [*self._vaults, vault]
         if isinstance(vault, Vault) and options and not vault.address.startswith("request_file "):
             vault.evidence.read_expected = partial(expected_heads.read, self._templar, self._variables, options, vault)
+            open_vaults.callback(run_heads.note, vault)
         return vault
 
     def _open_vault(self, _name: str, options: dict[str, Any] | None) -> Any:

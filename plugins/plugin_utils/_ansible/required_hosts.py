@@ -94,6 +94,13 @@ def excludes_targets(run: Run) -> bool:
     return not _list_included(run).issuperset(matches)
 
 
+def excludes_all_targets(run: Run) -> bool:
+    """Return whether ``--limit`` excludes every host of ``keyops_hosts``."""
+    if not run.limit:
+        return False
+    return _list_included(run).isdisjoint(list_matches(_read_pattern(run), run.groups, run.loader))
+
+
 def _require_controller(run: Run) -> None:
     """Raise InventoryMistake if the playbook run's ``--limit`` excludes localhost."""
     if _excludes_controller(run):

@@ -25,8 +25,8 @@ _OPTION = re.compile(rf"^      (?:  aliases: \[)?({PREFIX}\w+)[:\]]", re.MULTILI
 #: A variable that a playbook defines itself, in ``vars`` or with ``register``.
 _DEFINED_BY_PLAYBOOK = re.compile(rf"^\s*(?:register: )?({PREFIX}\w+)(?::|$)", re.MULTILINE)
 #: Results that may come back as variables: the role testing approves the request that a play names, and later jobs of a
-#: workflow get the statistics of the playbook verify_log.
-_INPUTS = {"keyops_request", "keyops_log_head"}
+#: workflow get the artifacts of earlier ones.
+_INPUTS = {"keyops_request", "keyops_log_head", "keyops_result"}
 #: Facts that plugins set. Ansible also provides them as variables, and may cache them for later runs.
 _FACTS = {"keyops_age_recipients"}
 
@@ -38,7 +38,7 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
         given: The names that the user has set. A read-only variable among them counts as unknown.
     """
     names = {name for name in variables if name.startswith(PREFIX)} - _FACTS
-    unknown = names - _list_all()
+    unknown = names - _list_all() - _INPUTS
     read_only = names.intersection(given) - list_settable() - _INPUTS
     return sorted(name for name in unknown | read_only if not _is_registered(variables[name]))
 

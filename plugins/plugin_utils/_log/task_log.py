@@ -76,6 +76,7 @@ class TaskLog:
         Args:
             binds_copies: Whether every copy of the vault must have the event, and not only the vault at this address.
         """
+        self.vault.evidence.last_seen = head
         if self.check_mode:
             return
 

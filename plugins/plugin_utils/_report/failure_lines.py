@@ -59,13 +59,13 @@ def format_errors(errors: Sequence[ErrorRow], key: str) -> list[str]:
     classes = sorted({error["class"] for error in errors if error["class"]})
     if classes:
         lines.append(escape_controls(f"Error class: {', '.join(classes)}"))
-    return [_INDENT + _shorten(line, _MAX_LINE_LENGTH) for line in lines]
+    return [_INDENT + shorten(line, _MAX_LINE_LENGTH) for line in lines]
 
 
 def _split_message(message: str) -> Iterator[str]:
     """Yield the wrapped clauses of a message. Commands and paths are never wrapped, so that they can be copied."""
     wrapper = textwrap.TextWrapper(_WIDTH, subsequent_indent=_INDENT, break_long_words=False, break_on_hyphens=False)
-    text = escape_controls(" ".join(_shorten(message, _MAX_MESSAGE_LENGTH).splitlines()))
+    text = escape_controls(" ".join(shorten(message, _MAX_MESSAGE_LENGTH).splitlines()))
     for clause in _BREAK.split(text):
         prose, program, arguments = clause.partition(_COMMAND)
         yield from wrapper.wrap(prose)
@@ -73,7 +73,7 @@ def _split_message(message: str) -> Iterator[str]:
             yield _INDENT + program + arguments
 
 
-def _shorten(text: str, limit: int) -> str:
+def shorten(text: str, limit: int) -> str:
     """Return a text without its middle if it has more than ``limit`` characters."""
     if len(text) <= limit:
         return text

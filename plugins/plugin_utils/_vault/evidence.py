@@ -22,8 +22,10 @@ class RollbackEvidence:
         read_expected: Returns the heads that the operator expects in this vault, or raises OptionError.
         read_receipted: Returns the heads in those receipts of the task's host whose archives the vault lacks.
         is_first_contact: The controller remembered no head of this vault until this task stored one.
+        last_seen: The last head that this task has written or checked, which is evidence for later jobs.
     """
 
     read_expected: Callable[[], Sequence[Head]] = tuple
     read_receipted: Callable[[], Sequence[Head]] = tuple
     is_first_contact: bool = False
+    last_seen: Head | None = None

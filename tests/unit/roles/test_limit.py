@@ -108,7 +108,7 @@ class Outcome:
     def assert_refused(self, cause: str) -> None:
         """Check that the run failed for this cause, in its first play."""
         assert self.status != 0 and cause in " ".join(self.text.split()), self.text
-        assert self.text.count("\nTASK [") <= 1, self.text
+        assert self.text.count("\nTASK [") - self.text.count("\nTASK [Start the job's result]") <= 1, self.text
 
     def assert_warned(self, cause: str) -> None:
         """Check that the run succeeded with this warning, and changed nothing."""

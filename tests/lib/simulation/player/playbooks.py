@@ -160,7 +160,7 @@ class _Player:
         for entry in _load(path):
             imported = entry.get("ansible.builtin.import_playbook")
             if imported:
-                goes_on = self.run_playbook(path.parent / imported, entry.get("vars", {}))
+                goes_on = self.run_playbook(path.parent / imported, {**variables, **entry.get("vars", {})})
             else:
                 goes_on = self._run_play(entry, path.parent, variables)
             if not goes_on:
@@ -296,6 +296,7 @@ class _Player:
             if is_lost or (result.get("failed") and not task.get("ignore_errors")):
                 self._failures.setdefault(host, result)
             else:
+                self._outcome.artifacts.update(result.get("ansible_stats", {}).get("data", {}))
                 succeeded.append(host)
         return succeeded
 

@@ -71,6 +71,7 @@ class Outcome:
         remedies: The remedies that tasks have returned, each with the task's host in ``from``.
         output: The results of all tasks as text.
         screen: The part of it that is shown without ``-v``: messages and warnings.
+        artifacts: The custom statistics, which AWX passes to the next job.
     """
 
     succeeded: bool = True
@@ -80,6 +81,7 @@ class Outcome:
     remedies: list[dict] = field(default_factory=list)
     output: str = ""
     screen: str = ""
+    artifacts: dict = field(default_factory=dict)
 
     @property
     def message(self) -> str:
