@@ -196,6 +196,19 @@ class VolumeSummary(TypedDict):
     examples: list[VolumeRow]
 
 
+class DifferenceRow(TypedDict):
+    """A recorded key that its location lacks."""
+
+    cause: str
+    host: str
+    key: str
+    key_id: str
+    former_host: str | None
+    text: str
+    remedy: str
+    command: str | None
+
+
 class Status(TypedDict):
     """The return value ``status``, in the format ``keyops-status/1``."""
 
@@ -206,6 +219,7 @@ class Status(TypedDict):
     counts: KeyCounts
     certificates: CertificateSummary
     disks: VolumeSummary
+    differences: list[DifferenceRow]
     unfinished_departures: list[str]
     not_recoverable: list[TallyRow]
     written_off: list[TallyRow]

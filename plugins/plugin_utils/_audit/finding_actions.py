@@ -39,6 +39,10 @@ _ARCHIVE = {"playbook": "archive"}
 _ROTATE = {"playbook": "rotate", "keyops_rotate_key_ids": "{key_id}"}
 _COMPROMISE = {"playbook": "compromise", "keyops_compromised_keys": "{key_id}", "keyops_reason": "REASON"}
 _REQUEST = {"keyops_host": "{host}", "keyops_reason": "lost", "keyops_request_places": "{place}"}
+_LOST = (
+    Part("Request its recovery before it is needed", "recover", _REQUEST),
+    Part("remove its item from keyops_keys", "remove_item", {"key": "{place}"}),
+)
 
 #: By kind, the parts that its remedies can have. The remedies of all other kinds need a person's judgement.
 PARTS = {
@@ -58,10 +62,8 @@ PARTS = {
     kinds.HOST_NOT_AUDITED: (Part("Find out why the host was unreachable", "reach_host", {"host": "{host}"}),),
     kinds.ARCHIVE_INCOMPLETE: (Part("archive the key again while it exists", "run", _ARCHIVE),),
     kinds.KEY_FROZEN: (_REPLACE,),
-    kinds.KEY_LOST: (
-        Part("Request its recovery before it is needed", "recover", _REQUEST),
-        Part("remove its item from keyops_keys", "remove_item", {"key": "{place}"}),
-    ),
+    kinds.KEY_LOST: _LOST,
+    kinds.KEY_MISSING: _LOST,
     kinds.AGENTS_UNPROVEN: (Part("Have the agents run the playbook prove", "collect_replies"),),
     kinds.AGENT_UNAVAILABLE: (Part("replace the agent", "replace_agent", {"agent": "{place}"}),),
     kinds.KEY_BANNED: (Part("Run the playbook compromise with its key ID", "run", _COMPROMISE),),

@@ -501,6 +501,20 @@ CRL_EXPIRING = Kind(
     title="CRL that expires soon",
     remedy="Run the playbook rotate while the CA's key is available, and publish the new CRL.",
 )
+KEY_MISSING = Kind(
+    id="KL055",
+    slug="key-missing",
+    severity="high",
+    title="Declared key that was in service and is gone",
+    remedy="Restore the key, or run the playbook provision, which generates a new one or prints how to recover it.",
+)
+KEY_OF_REPLACED_HOST = Kind(
+    id="KL056",
+    slug="key-of-replaced-host",
+    severity="medium",
+    title="Archived key that a host's replacement lacks",
+    remedy="Recover the key to the new host. If its data is not needed, retire the former host.",
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))

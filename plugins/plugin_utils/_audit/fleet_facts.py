@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
@@ -87,6 +88,7 @@ class ObservedVault:
         alarms: The key ID and detail of each alarm that is already in the event log.
         head: The number and digest of the latest event.
         expected_keys: By host and key location, the ID of the archived key that is expected there.
+        differences: The recorded keys that the audited hosts lack.
         survey: The recoverability of every key.
         events: The events that the archive status needs.
         unlayered: By key ID, a recovery group that can decrypt the key without a post-quantum key. None if the vault
@@ -110,6 +112,7 @@ class ObservedVault:
     alarms: frozenset[tuple[str, str]] = frozenset()
     head: tuple[int, str] = (0, "0" * 64)
     expected_keys: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    differences: tuple[Difference, ...] = ()
     survey: Survey = field(default_factory=Survey)
     events: tuple[Event, ...] = ()
     unlayered: Mapping[str, str] | None = None

@@ -7,8 +7,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import KEY_ID_BY_HAND
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
@@ -17,12 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
     EXPORT,
     TSS2,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.lost_keys import (
-    build_request_command,
-    get_last_owner,
-)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
@@ -33,7 +30,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     UnreadableKey,
     reject_unknown,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Cause, Difference, Presence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_differences, key_sightings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _MISSING_DIRECTORY_SEVERITY = "medium"
 #: The names of the options of private_key_info that can stop a search early.
@@ -70,7 +71,6 @@ def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory
         existing_key_ids.update(key.key_id for key in host.keys)
 
     for host in hosts:
-        absent: list[str] = []
         unreached: list[str] = []
         skipped: dict[str, list[str]] = {}
         for location in host.locations:
@@ -80,7 +80,7 @@ def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory
                 if location.kept_as != EXPORT:  # Only the key's owner has the password of an exported file.
                     yield _report_unreadable(location)
             elif isinstance(location, AbsentKey):
-                absent.append(location.path)
+                continue  # add_differences has compared it with the vault
             elif location.extent is Extent.HOST:
                 yield Finding(finding_kinds.HOST_NOT_AUDITED, host.name, detail=location.reason)
             elif location.extent is Extent.BEYOND_LIMIT:
@@ -95,14 +95,46 @@ def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory
             else:
                 reject_unknown(location.extent)
 
-        unseen = _find_unseen_keys(host, [*absent, *unreached], existing_key_ids, vault) if vault else {}
-        unchecked_paths = {path for path in unreached if path in unseen or _select_identities(unseen, [path])}
+        unchecked = _find_unchecked(host, unreached, existing_key_ids, vault) if vault and unreached else set()
         for path, reasons in skipped.items():
-            yield _report_skipped(host, path, reasons, path in unchecked_paths)
-        unchecked = {*unchecked_paths, *_select_identities(unseen, unchecked_paths)}
-        for path, key_id in unseen.items():
-            if vault and path not in unchecked:
-                yield _report_lost_key(host, path, key_id, vault, inventory)
+            yield _report_skipped(host, path, reasons, location_notes.normalize(path) in unchecked)
+    if vault:
+        for difference in vault.differences:
+            yield _report_difference(difference, existing_key_ids, vault, inventory)
+
+
+def add_differences(
+    vault: Vault,
+    observed: ObservedVault,
+    hosts: Sequence[HostSurvey],
+    is_offline: Callable[[str, str], bool],
+    inventory_hosts: Collection[str],
+) -> ObservedVault:
+    """Return the vault's facts with the recorded keys that the audited hosts lack."""
+    present = {host.name: _describe_presence(host, [key.path for key in host.absent]) for host in hosts}
+    incomplete = {name for name, presence in present.items() if presence.absent}
+    try:
+        recovered = key_sightings.find_recovered(vault, incomplete, observed.events)
+    except VaultForbidden:  # the audit already notes that this credential may not read requests
+        recovered = {}
+    found = differences.compare(vault, present, observed.expected_keys, recovered)
+    # Asked last, because it reads the issuers of the whole inventory.
+    found = [key for key in found if key.is_noted or not is_offline(key.host, key.location)]
+    found += key_differences.find_replaced_hosts(vault, observed.survey, observed.events, {*inventory_hosts, *present})
+
+    held = {(host.name, key.key_id) for host in hosts for key in host.keys}
+    lacking = [key for key in found if key.cause is Cause.MISSING or (key.host, key.key_id) not in held]
+    return replace(observed, differences=tuple(key for key in lacking if key.host in present))
+
+
+def _describe_presence(host: HostSurvey, absent: Sequence[str]) -> Presence:
+    found = {key.path: key.key_id or "" for key in host.keys if key.is_named}
+    identity_files: dict[str, set[str]] = {
+        key.path: set() for key in host.keys if key.declared and key.container == AGE
+    }
+    for key_ids in identity_files.values():
+        key_ids.update(key.key_id for key in host.keys if key.key_id)
+    return Presence(found, absent, identity_files)
 
 
 def _report_unreadable(key: UnreadableKey) -> Finding:
@@ -145,42 +177,25 @@ def _report_skipped(host: HostSurvey, path: str, reasons: Sequence[str], hides_a
     return Finding(finding_kinds.PLACE_NOT_AUDITED, host.name, path, detail=detail, severity=severity)
 
 
-def _find_unseen_keys(
-    host: HostSurvey, unseen: Sequence[str], existing_key_ids: Collection[str | None], vault: ObservedVault
-) -> dict[str, str]:
-    """Return, by location, the ID of each archived key that was seen neither there nor elsewhere in the fleet."""
-    expected_keys = vault.expected_keys.get(host.name, {})
-    noted_at = spellings.match([*unseen, *(key.path for key in host.keys if key.is_named)], expected_keys)
-    key_ids = {location: expected_keys[noted_at[location]] for location in unseen if location in noted_at}
-
-    # The vault stores a location for each identity in an age file, and one may be missing from a file that exists.
-    identity_files = [key.path for key in host.keys if key.declared and key.container == AGE]
-    key_ids.update(_select_identities(expected_keys, [*identity_files, *unseen]))
-    return {location: key_id for location, key_id in key_ids.items() if key_id not in existing_key_ids}
+def _find_unchecked(
+    host: HostSurvey, unreached: Sequence[str], existing_key_ids: Collection[str | None], vault: ObservedVault
+) -> set[str]:
+    """Return, normalized, the unreached locations whose archived key was not seen elsewhere in the fleet."""
+    presence = replace(_describe_presence(host, unreached), identity_files={})
+    unseen = differences.find_missing_archived(presence, vault.expected_keys.get(host.name, {}))
+    locations = [location for location, key_id in unseen.items() if key_id not in existing_key_ids]
+    return {location_notes.normalize(age_locations.get_file(location)) for location in locations}
 
 
-def _select_identities(key_ids: Mapping[str, str], paths: Iterable[str]) -> dict[str, str]:
-    """Return those of the key IDs, by location, that are age identities in these files."""
-    return age_locations.select(key_ids, set(map(location_notes.normalize, paths)))
-
-
-def _report_lost_key(
-    host: HostSurvey, location: str, key_id: str, vault: ObservedVault, inventory: Sequence[str]
+def _report_difference(
+    difference: Difference, existing_key_ids: Collection[str | None], vault: ObservedVault, inventory: Sequence[str]
 ) -> Finding:
-    on_date = ""
-    revisions = vault.records.get(key_id)
-    if revisions:
-        on_date = " on " + revisions[0].created[:10]
-    detail = f"the key was archived{on_date} and is now missing from the host"
-    command = build_request_command(inventory, host.name, [location])
-    remedy = f"Do not generate a replacement. Request its recovery before it is needed: {command}"
-    if revisions and key_id in vault.departed:
-        command = build_request_command(inventory, host.name, [location], get_last_owner(revisions, host.name))
-        remedy = (
-            "Its owner has left, so remove its item from keyops_keys; for the host's next user, set lost: replace "
-            f"instead, and run provision. Only if the host may still have this key, request it with: {command}"
-        )
-    assessed = vault.survey.keys.get(key_id)
-    if assessed and assessed.is_written_off:
-        remedy = "Its archive is written off. Unless a backup has the file, remove its item from keyops_keys."
-    return Finding(finding_kinds.KEY_LOST, host.name, location, key_id, detail, remedy=remedy)
+    key_id = difference.key_id
+    if difference.cause is Cause.HOST_REPLACED:
+        kind = finding_kinds.KEY_OF_REPLACED_HOST
+    elif (difference.is_noted or key_id in vault.records) and key_id not in existing_key_ids:
+        kind = finding_kinds.KEY_LOST
+    else:
+        kind = finding_kinds.KEY_MISSING
+    text = key_differences.explain(difference, vault.survey, vault.departed, inventory)
+    return Finding(kind, difference.host, difference.location, key_id, text.detail, remedy=text.format_remedy())

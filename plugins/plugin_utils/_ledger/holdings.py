@@ -97,6 +97,21 @@ def find_last_ca_files(vault: Vault, host: str, key_paths: Iterable[str]) -> dic
     return {path: known[path] for path in recorded_paths if known.get(path)}
 
 
+def find_registered_keys(vault: Vault, hosts: Collection[str]) -> dict[str, dict[str, str]]:
+    """Return, by host and location, the latest signing key, even if it was removed. Reads the whole register."""
+    if not hosts:
+        return {}
+    keys: dict[str, dict[str, str]] = {host: {} for host in hosts}
+    for entry in sorted(signing_register.iterate_proven_of(vault, hosts), key=lambda entry: entry.created):
+        keys[entry.host][entry.place] = entry.key_id
+    for host, key_ids in keys.items():
+        rotated = find_rotations(vault, host, list(key_ids.values()))
+        for location, key_id in key_ids.items():
+            if key_id in rotated:
+                key_ids[location] = follow_rotations(vault, host, key_id)
+    return keys
+
+
 def list_used_stores(vault: Vault, host: str, expected: Iterable[str]) -> frozenset[str]:
     """Return the identities of the tokens on which a host should have keys. ``expected`` locates the archived ones."""
     locations = [location for location, key_id in find_token_keys(vault, host).current.items() if key_id]

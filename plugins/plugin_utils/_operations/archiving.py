@@ -107,7 +107,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
     absence_recording,
     new_agents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import former_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import former_names, replaced_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
 
 if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them
@@ -252,6 +252,8 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
         event_log.require_not_migrated(host.vault)
     located = [decision for decision in decisions if decision.row["key_id"] and _is_expected_at_location(decision)]
     displaced, location_warnings = _compare_locations(host, located, vault_facts, expected)
+    if not expected.on_host and not job.owners:
+        location_warnings += replaced_hosts.list_warnings(host, decisions)
     written: dict[str, Record] = {}
     if not host.check_mode:
         written = _store_archives(

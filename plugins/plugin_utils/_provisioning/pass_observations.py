@@ -80,7 +80,7 @@ class PassObservations:
             if key not in key_ids:
                 continue
 
-            observed.set_present(bool(key_ids[key]))
+            observed.set_found(key_ids[key])
             previous = observed.certificate
             text = self.certificates.get(key, "") if key_ids[key] else ""
             observed.set_certificate(observed_certificates.read_certificate(text, key_ids[key]))

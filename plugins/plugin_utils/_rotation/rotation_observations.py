@@ -114,7 +114,7 @@ def _apply_uninspected(state: RotationState, key: str, keys: ObservedKeys) -> No
         return
     if state.progress.of(key).error:
         if key.startswith("/"):  # a URI that the host has refused may contain a PIN
-            keys.setdefault(key, ObservedKey()).set_present(False)
+            keys.setdefault(key, ObservedKey()).set_found(None)
     elif key in keys and keys[key].certificate is None:
         del keys[key]
 
@@ -124,7 +124,7 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
     if certificate and certificate != observed.certificate and not state.progress.of(key).is_replaced:
         _store_certificate(state, state.inspections.rows[key])
     observed.certificate = certificate
-    observed.set_present(bool(state.inspections.rows[key]["key_id"]))
+    observed.set_found(state.inspections.rows[key]["key_id"])
     observed.ahead = state.params["ahead"]
     observed.has_services = key in state.items.served
     if state.inspections.rows[key]["is_restored"]:

@@ -89,6 +89,19 @@ def find(
     return sightings
 
 
+def find_recovered(vault: Vault, hosts: Collection[str], events: Iterable[Event]) -> dict[str, dict[str, str]]:
+    """Return, by host and location, the ID of the key that was last recovered there."""
+    recoveries = _index_recoveries(event for event in events if event.host in hosts)
+    if not recoveries:
+        return {}
+    keys: dict[str, dict[str, str]] = {}
+    for request_id, request in sorted(_read_requests(vault, hosts), key=lambda pair: pair[1].created):
+        for key_id, destination in zip(request.key_ids, request.places):
+            if destination and (request_id, request.host, key_id) in recoveries:
+                keys.setdefault(request.host, {})[KeyLocation.parse(destination).normal_form] = key_id
+    return keys
+
+
 def _index_recoveries(events: Iterable[Event]) -> dict[tuple[str | None, str, str], Event]:
     """Return the last event of each recovery, by request ID, host and key ID."""
     recoveries = {}

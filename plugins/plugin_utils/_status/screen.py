@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     CertificateSummary,
     DecisionRow,
     DepositRow,
+    DifferenceRow,
     DrillRow,
     InstalledRow,
     KeyCounts,
@@ -86,6 +87,7 @@ def list_sections(status: Status) -> list[Section]:
         "Archived keys": [_format_key_counts(status["counts"])],
         "NOT RECOVERABLE": _format_tally(status["not_recoverable"], "{keys}: {text}: {examples}"),
         "ALARMS": _format_tally(status.get("alarms", ()), "evidence of signing for {examples}: {text}"),
+        "MISSING KEYS": _describe_differences(status.get("differences", ())),
         "Written off": _format_tally(status.get("written_off", ()), "{keys}: {text}: {examples}"),
         "At risk": _format_tally(status["at_risk"], "{keys}: {text}"),
         "Without a host": _format_tally(status["without_host"], "{keys}: {examples}"),
@@ -106,6 +108,16 @@ def list_sections(status: Status) -> list[Section]:
         "Next": _format_next_steps(status["next"]),
     }
     return _clean_sections(sections)
+
+
+def _describe_differences(rows: Sequence[DifferenceRow]) -> list[str]:
+    """Return the first keys that their hosts lack, each with its remedy."""
+    lines = []
+    for row in rows[:_MAX_ROWS]:
+        lines.append("{host}:{key}: {text}. {remedy}.".format(**row))
+        if row["command"]:
+            lines.append(f"  {row['command']}")
+    return lines + _format_omitted_count(rows, _MAX_ROWS)
 
 
 def _describe_volumes(summary: VolumeSummary | None) -> _RawSections:

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Build the status as data (``keyops-status/1``, status.md). Its size does not grow with the number of keys."""
+"""Build the status as data (``keyops-status/1``, status.md). Healthy keys do not add to its size."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import lost_bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
@@ -32,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revisi
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     certificate_states,
     explanations,
+    key_differences,
     next_steps,
     volume_states,
 )
@@ -59,6 +61,7 @@ def read_status(
     inventory: Sequence[str],
     certificates: CertificateSummary | None = None,
     disks: VolumeSummary | None = None,
+    differences: Sequence[Difference] | None = None,
 ) -> Status:
     """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
 
@@ -69,6 +72,7 @@ def read_status(
         inventory: The inventory sources, as ``-i`` takes them, for the recommended commands.
         certificates: The summary of the hosts' certificates, if the caller has already read it.
         disks: Likewise, that of their LUKS volumes.
+        differences: The keys that the hosts lack, if the caller has inspected them.
     """
     activity = read_activity(vault, survey, events)
     roster = survey.roster
@@ -83,6 +87,8 @@ def read_status(
     retirements = revision_retirement.read(vault, find_obsolete(vault, survey), roster)
     waiting = [retirement for retirement in retirements if retirement.is_waiting]
     alarm_reasons = read_alarms(vault, survey, events)
+    if differences is None:
+        differences = key_differences.find(vault, survey, events, hosts)
 
     status: Status = {
         "format": FORMAT,
@@ -92,6 +98,7 @@ def read_status(
         "counts": _count_keys_by_state(archived, len(survey.keys)),
         "certificates": certificates or certificate_states.read_report(vault, hosts, events).summary,
         "disks": disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
+        "differences": key_differences.describe(vault, differences, survey, inventory),
         "unfinished_departures": departures.list_unfinished(vault),
         "not_recoverable": _tally_keys(_pair_with_causes(unrecoverable, roster)),
         "written_off": _tally_keys((str(item.key.write_off), item) for item in archived if item.is_written_off),

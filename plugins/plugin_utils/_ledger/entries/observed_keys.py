@@ -74,6 +74,8 @@ class ObservedKey:
         restored: The digest of the certificate that a rollback has put back; empty for a key that needs none.
         is_reassigned: The key is that of a person who has left, and its item names another owner.
         former_ca: The digest of the certificate, if its CA's host now has another key or chain.
+        certified_key: The ID of the key that last had a certificate here. It is stored only without a certificate.
+        seen_key: The ID of the key that was ``seen``. It is stored only with ``certified_key``.
         is_missed_now: This run has not found the key. It is not stored.
     """
 
@@ -86,6 +88,8 @@ class ObservedKey:
     restored: str | None = None
     is_reassigned: bool = False
     former_ca: str = ""
+    certified_key: str = ""
+    seen_key: str = ""
     is_missed_now: bool = field(default=False, compare=False)
 
     @property
@@ -109,10 +113,11 @@ class ObservedKey:
     def _get_digest(self) -> str:
         return self.certificate.digest if self.certificate else ""
 
-    def set_present(self, is_present: bool) -> None:
-        """Take over whether this run has found the key itself."""
-        self.is_missed_now = not is_present
-        if not is_present:
+    def set_found(self, key_id: str | None) -> None:
+        """Take over which key this run has found, if any."""
+        self.is_missed_now = not key_id
+        self.seen_key = key_id or ""
+        if not key_id:
             self.seen = ""
         elif not self.seen or times.now() - times.parse(self.seen) >= _SIGHTING_PERIOD:
             self.seen = times.format_time(times.now())
@@ -135,6 +140,8 @@ _KEY_FIELDS = {
     "missing_after": int,
     "is_reassigned": bool,
     "former_ca": str,
+    "certified_key": str,
+    "seen_key": str,
 }
 _CERTIFICATE_FIELDS = {**get_type_hints(Certificate), "chain": list}
 
@@ -151,6 +158,12 @@ def list_certified(keys: Mapping[str, ObservedKey]) -> dict[str, str]:
     return {location: key.certificate.key_id for location, key in keys.items() if key.certificate}
 
 
+def list_last_certified(keys: Mapping[str, ObservedKey]) -> dict[str, str]:
+    """Return, by location, the ID of the key that last had a certificate, even if a run has missed it since."""
+    missed = {location: key.certified_key for location, key in keys.items() if key.certified_key}
+    return missed | list_certified(keys)
+
+
 def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None]) -> list[str]:
     """Have ``change`` edit a host's recorded keys, and store the difference. Return a warning if that fails."""
     if vault is None or isinstance(vault, EmptyVault):
@@ -158,6 +171,8 @@ def update(vault: Vault | None, host: str, change: Callable[[ObservedKeys], None
 
     def revise(table: journal.Table) -> journal.Entries:
         keys = _parse_table(table)
+        for location, key_id in list_certified(keys).items():
+            keys[location].certified_key = key_id
         change(keys)
         if keys and not table.since:  # a first run for some keys must not hide that the others are unknown
             keys = {key: ObservedKey() for key in managed_keys.find_undeclared(vault, host, keys)}
@@ -223,6 +238,7 @@ def record_recovered(vault: Vault | None, host: str, certificates: Mapping[str, 
             if keys[key].certificate is None:
                 keys[key].certificate = certificates[key]
                 keys[key].seen = times.format_time(times.now())
+                keys[key].seen_key = ""
                 keys[key].is_pending = keys[key].has_services
 
     return update(vault, host, change) if certificates else []
@@ -244,6 +260,8 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
         del members["is_reassigned"]
     if not observed.has_former_ca:
         del members["former_ca"]
+    if observed.certificate or not observed.certified_key:
+        del members["certified_key"], members["seen_key"]
     del members["is_missed_now"]
     return members
 
@@ -260,10 +278,13 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 
 def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
     members = {"seen": "", "missing_after": 0, "is_reassigned": False, "former_ca": "", **stored}  # optional members
+    members = {"certified_key": "", "seen_key": "", **members}
     restored = members.pop("restored", None)
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):
         raise FormatError("ahead is not a period")
+    for key_id in filter(None, (members["certified_key"], members["seen_key"])):
+        check_digest(key_id)
     if members["seen"]:
         times.parse(members["seen"])
     certificate = _parse_certificate(members["certificate"]) if members["certificate"] else None

@@ -19,7 +19,7 @@ raises AlgorithmUnavailable.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -197,10 +197,15 @@ def _read_claim(content: bytes, member: str) -> str:
 
 def iterate_proven(vault: Vault, host: str | None = None) -> Iterator[SigningKey]:
     """Yield every entry with a valid proof of possession, or only those of one host. Both read all entries."""
+    return iterate_proven_of(vault, None if host is None else [host])
+
+
+def iterate_proven_of(vault: Vault, hosts: Collection[str] | None) -> Iterator[SigningKey]:
+    """Yield the entries of these hosts that have a valid proof of possession. None stands for all hosts."""
     entry_paths = (path for path in paging.walk_paths(vault, paths.SIGNING) if path.count("/") == 1)
     for path, content in paging.read_each(vault, entry_paths, _PAGE_SIZE):
         key_id = _get_key_id(path)
-        if host in (None, _read_claim(content, "host")) and _has_valid_proof(key_id, content):
+        if (hosts is None or _read_claim(content, "host") in hosts) and _has_valid_proof(key_id, content):
             yield _parse_entry(key_id, content)
 
 

@@ -51,6 +51,7 @@ ALL = (
     certificate_status.check_status_of_certificates,
     certificate_status.check_status_shows_what_is_unresolved,
     certificate_status.check_audit_shows_what_is_unresolved,
+    certificate_status.check_audit_names_missing_keys,
     incidents.check_compromise,
     incidents.check_stolen_keys_stay_unused,
     incidents.check_revocations_last,

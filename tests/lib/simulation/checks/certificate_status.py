@@ -105,6 +105,31 @@ def check_audit_shows_what_is_unresolved(step: Transition) -> Iterator[str]:
             yield f"3: the audit shows a certificate that is {row['state']}"
 
 
+def check_audit_names_missing_keys(step: Transition) -> Iterator[str]:
+    """Require a finding for each declared key file that was in service and is gone, and for no present key."""
+    if step.run.playbook != "audit" or step.fault or not step.world.vault_path.exists():
+        return
+    reports = [path for path in step.list_changed_files() if path.endswith("/audit.json")]
+    if not reports:
+        return
+    findings = json.loads(step.after.files[reports[0]])["findings"]
+    missed = {(row["host"], row["place"]): row["key_id"] for row in findings if row["id"] in ("KL031", "KL055")}
+    installed = drill.read_status_file(step.world)["installed"]
+    in_service = {(row["host"], row["key"]) for row in installed if row["state"] in ("valid", "due")}
+    for host in step.list_hosts():
+        if not host.is_reachable or host not in step.world.hosts or host.variables.get("keyops_exports"):
+            continue
+        for item in host.list_present_items().values():
+            path = item["key"]
+            key = step.after.find_key(path)
+            if key:
+                require(missed.get((host.name, path)) != key.key_id, "3: audit", f"{path} is present, and is missed")
+            elif (host.name, path) in in_service and path not in step.after.files and not locations.is_on_token(path):
+                is_named = (host.name, path) in missed or step.is_skipped(item)
+                require(is_named, "3: audit", f"{path} is gone, and has no finding")
+                yield "3: the audit names a missing key"
+
+
 def _uses_the_ca(host: Host) -> bool:
     return any("request" in item and "issuer" not in item for item in host.list_present_items().values())
 

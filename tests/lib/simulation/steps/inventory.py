@@ -142,6 +142,17 @@ def rename_host(simulation: Simulation, choices: Choices) -> None:
 
 
 @step("hosts", weight=0.5)
+def replace_host(simulation: Simulation, choices: Choices) -> None:
+    """Replace a host that has only key files with an empty one that has the same items and a new name."""
+    candidates = [host for host in simulation.world.hosts if not host.is_out_of_service and not host.token]
+    host = choices.one("host", candidates[1:])
+    manner = Manner.choose(choices)
+    host.install()
+    host.name += "r"
+    simulation.run(Run("provision", limit=host.name), manner)
+
+
+@step("hosts", weight=0.5)
 def drop_host(simulation: Simulation, choices: Choices) -> None:
     """Scrap a host without retiring it."""
     world = simulation.world

@@ -24,7 +24,7 @@ def test_only_a_later_recovery_to_the_same_host_and_location_counts(tmp_path):
 
     def miss_keys(keys):
         for location in (key, "/other.key"):
-            keys.setdefault(location, observed_keys.ObservedKey()).set_present(False)
+            keys.setdefault(location, observed_keys.ObservedKey()).set_found(None)
 
     with open_vault({"path": str(scene.vault_path)}, False) as vault:
         vault.address = "openbao https://vault.example.com mount keyops"
