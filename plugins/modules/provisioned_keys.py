@@ -162,6 +162,11 @@ failed_keys:
   type: list
   elements: str
   version_added: 1.1.0
+key_errors:
+  description: For each of RV(failed_keys), the C(class) and C(message) of its first problem.
+  returned: when a step has failed
+  type: dict
+  version_added: 1.3.0
 disks:
   description: The RV(keyops.lifecycle.disk_keys#module:results) of M(keyops.lifecycle.disk_keys) for O(disks).
   returned: when there are disks, and this step was reached

@@ -109,6 +109,7 @@ def build_result(outcome: PassOutcome) -> TaskResult:
     if failure:
         result.update(failure.build_result())
         result["failed_keys"] = sorted(outcome.errors)
+        result["key_errors"] = outcome.errors
     return result
 
 

@@ -118,14 +118,17 @@ def _name_key(outcome: Outcome) -> str:
 def _list_host_failures(host: Host, outcomes: Sequence[Outcome]) -> list[Failure]:
     """Return one failure for each failed key of a failed host, or else one for the host."""
     host_error = _read_host_error(host, outcomes)
+    provision_errors = host.variables.get("__keyops_provisioned", {}).get("key_errors", {})
     failures = {}
     for outcome in outcomes:
         key = _name_key(outcome)
         if not key or not outcome.undone:
             continue
-        if outcome.error:
-            error_class = outcome.error["class"] or host_error["class"]
-            failures[key] = Failure(host.name, key, error_class, outcome.error["message"])
+        error = outcome.error
+        if error is None and not outcome.is_lost:  # the host's message has the command that recovers all lost keys
+            error = provision_errors.get(key)
+        if error:
+            failures[key] = Failure(host.name, key, error["class"] or host_error["class"], error["message"])
         elif outcome.is_lost or key in host_error["message"]:  # any other key may only be waiting
             error_class = KeyLost.__name__ if outcome.is_lost else host_error["class"]
             failures.setdefault(key, Failure(host.name, key, error_class, host_error["message"]))

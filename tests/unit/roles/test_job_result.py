@@ -86,6 +86,15 @@ def test_a_lost_key_is_named_and_its_recovery_waits(fleet: CountedFleet) -> None
     assert request_id and play(fleet, Run("recover", variables), "waiting")["request_id"] == request_id
 
 
+def test_each_key_of_a_host_has_its_own_error(fleet: CountedFleet) -> None:
+    lost = lose_key(fleet, "host0")
+    damaged = fleet.add_key("host0", "damaged", "signature")["key"]
+    Path(damaged).write_text("not a key")
+    rows = {row["key"]: row for row in play(fleet, Run("provision"), "failed")["failed_keys"]}
+    assert rows[lost]["error_class"] == "KeyLost" != rows[damaged]["error_class"]
+    assert lost not in rows[damaged]["remedy"]
+
+
 def test_a_result_is_bounded_and_has_no_template() -> None:
     text = "#jinja2:x {{{ 1 }}} {% if %} {# c #}\n" * 1000
     failure = Failure(text, f"pkcs11:object=a?pin-value=314159&{text}", text, text)
@@ -129,7 +138,7 @@ def run_wrapper(fleet: CountedFleet, playbooks: str, *arguments: str, strategy: 
     ("playbooks", "limit", "strategy", "expected"),
     [
         ("archive status", "host0", "linear", (2, "status", "failed")),
-        ("status archive", "localhost", "linear", (0, "archive", "done")),
+        ("status archive", "localhost,ca -e keyops_hosts=host0", "linear", (0, "archive", "done")),
         ("archive", "host0,ca", "free", (0, "archive", "done")),
         ("status archive", "localhost,host1", "linear", (4, "archive", "failed")),
         ("archive status", "localhost,host0,host1", "linear", (4, "archive", "failed")),
@@ -139,7 +148,7 @@ def test_a_wrapper_is_done_only_if_it_succeeds(
     fleet: CountedFleet, playbooks: str, limit: str, strategy: str, expected: tuple
 ) -> None:
     fleet.hosts["host1"].update(UNREACHABLE)
-    code, result = run_wrapper(fleet, playbooks, "--limit", limit, strategy=strategy)
+    code, result = run_wrapper(fleet, playbooks, "--limit", *limit.split(), strategy=strategy)
     assert (code, result["playbook"], result["outcome"]) == expected
 
 
