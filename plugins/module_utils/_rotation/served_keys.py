@@ -26,6 +26,7 @@ class ServedKey:
         usage: The usage that is stored in the key, or else the item's.
         switch: The rotation that has activated this key and is not finished.
         mismatch: A warning if the certificate is another key's.
+        is_half_switched: Whether an unfinished rotation explains that mismatch.
     """
 
     item: KeyItem = field(repr=False)
@@ -35,6 +36,7 @@ class ServedKey:
     certificate: CertificateFile | None = None
     switch: PendingSwitch | None = None
     mismatch: str | None = None
+    is_half_switched: bool = False
 
     @property
     def ders(self) -> list[bytes]:
@@ -65,7 +67,7 @@ def read(item: KeyItem, state_dir: str) -> ServedKey:
         return ServedKey(item, key_id)
     if certificates and certificates[0].key_id != key_id:
         mismatch = f"{item['certificate']}: it is not the certificate of {item['key']}, so no service is notified"
-        return ServedKey(item, key_id, mismatch=mismatch)
+        return ServedKey(item, key_id, mismatch=mismatch, is_half_switched=switch is not None)
 
     version = served_notes.compute_version(key_id, [certificate.der for certificate in certificates])
     return ServedKey(item, key_id, version, usage, file, switch if switch and switch.key_id == key_id else None)

@@ -113,10 +113,14 @@ class _Update:
             return
 
         cause = "its certificate is another key's" if key.mismatch else "the key or its certificate is missing"
-        repair = offer("Run provision for a matching certificate", "run", playbook="provision")
+        if key.is_half_switched:
+            repair = offer("Run rotate to finish the switch to its new key", "run", playbook="rotate")
+        else:
+            repair = "If the key was removed or overwritten, put it back. "
+            repair += offer("Run provision for a matching certificate", "run", playbook="provision")
         message = (
             f"{key.item['key']}: its services cannot load the current roots and CRLs, and may still accept a revoked "
-            f"peer, because {cause}. If the key was removed or overwritten, put it back. {repair}, and run this again"
+            f"peer, because {cause}. {repair}, and run this again"
         )
         if self._task.check_mode:  # a real run may have repaired the key by now
             self._warnings.append(message)

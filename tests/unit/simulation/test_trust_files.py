@@ -5,6 +5,7 @@
 """provision, rotate and compromise keep the members' ca_file and crl_file current."""
 
 import contextlib
+import os
 import shutil
 import subprocess
 from dataclasses import replace
@@ -267,6 +268,32 @@ def test_compromise_fails_until_the_services_have_the_crl(fleet, tmp_path, damag
     fleet.run("compromise", **incident)
     assert manager.get_served_path("crl_file").read_text() == fleet.read("crl_file")
     assert "certificate revoked" in fleet.verify(stolen)
+
+
+@pytest.mark.full
+def test_compromise_fails_until_an_interrupted_switch_is_finished(fleet, tmp_path, monkeypatch):
+    member = fleet.members[0]
+    manager = add_services(fleet)
+    fleet.run("provision")
+    key_id = trusted_cas.read_key_id(trusted_cas.load([Path(member["certificate"]).read_text()])[0])
+    rename = os.replace
+
+    def rename_and_die(source, target, **directories):
+        rename(source, target, **directories)
+        if Path(target).name in ("web1.key", "web1.pem"):
+            raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr(os, "replace", rename_and_die)
+        patch.setattr(os, "rename", rename_and_die)
+        fleet.run("rotate", limit="web1", keyops_rotate_key_ids=[key_id])
+
+    stolen = shutil.copy(fleet.members[1]["certificate"], tmp_path)
+    incident = {"keyops_compromised_certificate": stolen, "keyops_reason": "theft"}
+    fleet.run("compromise", "Run rotate to finish the switch", **incident)
+    fleet.run("rotate")
+    fleet.run("compromise", **incident)
+    assert manager.read("first").loads > 1
 
 
 @pytest.mark.full
