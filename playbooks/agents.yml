@@ -32,9 +32,9 @@
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
         letters_dir: "{{ keyops_letters_dir | default(omit) }}"
         unfreeze: "{{ keyops_unfreeze | default(omit) }}"
-        write_off: "{{ keyops_write_off | default(omit) }}"
+        write_off: "{{ keyops_write_off | default(omit, true) }}"
         reason: "{{ keyops_reason | default(omit) }}"
-        expected_heads: "{{ keyops_expected_heads | default([]) | rejectattr('digest', 'in', keyops_known_lost_heads | default([])) }}"
+        expected_heads: "{{ keyops_expected_heads | default([]) | rejectattr('digest', 'in', keyops_known_lost_heads | default([], true)) }}"
       register: __keyops_agents
 
     - name: Show the progress
@@ -50,8 +50,8 @@
         group: "{{ item.key }}"
         dest: "{{ item.value }}"
         signing_key: "{{ keyops_deposit_key }}"
-        signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit) }}"
-      loop: "{{ keyops_deposits | default({}) | dict2items }}"
+        signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit, true) }}"
+      loop: "{{ keyops_deposits | default({}, true) | dict2items }}"
       loop_control:
         label: "{{ item.value }}; if changed, hand it to {{ item.key }}"
 

@@ -35,7 +35,7 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0 or keyops_request_file is defined
+          - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0 or keyops_request_file | default('') != ''
           - keyops_request_id is defined
           - keyops_expected_owner is defined
           - keyops_agent is defined
@@ -47,7 +47,7 @@
     - name: Verify and preview the recovery request
       keyops.lifecycle.recovery_approval: &approval
         vault: >-
-          {{ {'backend': 'request_file', 'path': keyops_request_file | keyops.lifecycle.controller_path} if keyops_request_file is defined
+          {{ {'backend': 'request_file', 'path': keyops_request_file | keyops.lifecycle.controller_path} if keyops_request_file | default('') != ''
              else lookup('keyops.lifecycle.vault', 'agent') }}
         request_id: "{{ keyops_request_id }}"
         expected_owner: "{{ keyops_expected_owner }}"
@@ -114,7 +114,7 @@
           for {{ __keyops_approval.host }}: {{ __keyops_approval.reason }}{{ '. Send back ' ~ __keyops_answer_file if __keyops_answer_file else '' }}
       vars:
         __keyops_answer_file: >-
-          {{ keyops_request_file | regex_replace('[.]request$', '.approval') if keyops_request_file is defined and not ansible_check_mode else '' }}
+          {{ keyops_request_file | regex_replace('[.]request$', '.approval') if keyops_request_file | default('') != '' and not ansible_check_mode else '' }}
 
     - name: Summarize
       ansible.builtin.import_tasks: tasks/summary.yml

@@ -16,12 +16,14 @@
   vars:
     __keyops_hosts_with_vault: "{{ groups['all'] | map('extract', hostvars) | select('contains', 'keyops_vault') | map(attribute='inventory_hostname') }}"
     __keyops_has_vault: "{{ query('ansible.builtin.varnames', '^keyops_vault$') | length > 0 or __keyops_hosts_with_vault | length > 0 }}"
-    __keyops_duty: "{{ keyops_duty | default('archiver') }}"
+    __keyops_duty: "{{ keyops_duty | default('archiver', true) }}"
   tasks:
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
         strict: "{{ keyops_strict | default(false, true) }}"
         only_if_strict: true
+      vars:
+        __keyops_checks_wrapper: true
       run_once: true
 
     - name: Test read access with a dummy key ID

@@ -32,7 +32,7 @@
         that:
           - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_recovery_groups | length > 0
-          - keyops_agent is defined or keyops_group is defined
+          - keyops_agent is defined or keyops_group | default('') != ''
         fail_msg: >-
           Set keyops_vault, keyops_recovery_groups (with the successor) for at least one host, and either keyops_agent (the departing agent)
           or keyops_group (a group that has new shares).
@@ -41,8 +41,8 @@
     - name: Update the agents in the archive records
       keyops.lifecycle.handover_completion:
         vault: "{{ lookup('keyops.lifecycle.vault', 'migrator') }}"
-        agent: "{{ omit if keyops_group is defined else keyops_agent }}"
-        group: "{{ keyops_group | default(omit) }}"
+        agent: "{{ omit if keyops_group | default('') != '' else keyops_agent }}"
+        group: "{{ keyops_group | default(omit, true) }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
       register: __keyops_completed
@@ -61,10 +61,10 @@
              else 'Nothing was completed.' if __keyops_completed.results
              else 'There was nothing left to do: all records have ' ~ __keyops_new ~ '.'
           }}{{ ' Rotate the keys of ' ~ __keyops_owners | join(', ') ~ ' to protect new data.' if __keyops_owners else ''
-          }}{{ ' The group ID is ' ~ __keyops_completed.group_id ~ '.' if keyops_group is defined else '' }}
+          }}{{ ' The group ID is ' ~ __keyops_completed.group_id ~ '.' if keyops_group | default('') != '' else '' }}
       vars:
         __keyops_count: "{{ __keyops_completed.results | selectattr('state', 'equalto', 'completed') | length }}"
-        __keyops_new: "{{ 'the new agents of ' ~ keyops_group if keyops_group is defined else 'the successor of ' ~ keyops_agent }}"
+        __keyops_new: "{{ 'the new agents of ' ~ keyops_group if keyops_group | default('') != '' else 'the successor of ' ~ keyops_agent }}"
         __keyops_owners: "{{ __keyops_completed.results | selectattr('changed') | map(attribute='key_owner') | unique | sort }}"
 
     - name: Warn of mistakes in the inventory

@@ -25,8 +25,8 @@
       ansible.builtin.assert:
         that:
           - keyops_reason is defined
-          - keyops_compromised_keys is defined or keyops_compromised_certificate is defined or keyops_compromised_host is defined
-            or keyops_departed_owner is defined
+          - keyops_compromised_keys | default('') != '' or keyops_compromised_certificate | default('') != ''
+            or keyops_compromised_host | default('') != '' or keyops_departed_owner | default('') != ''
         fail_msg: >-
           Set keyops_reason, and name what is compromised. For one key, such as a TLS key, set keyops_compromised_certificate to a copy of its
           certificate on the controller. Or set keyops_compromised_keys to full key IDs, which are in the audit's audit.json;
@@ -44,7 +44,7 @@
         __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
         __keyops_to_confirm: "{{ __keyops_compromise.to_confirm }}"
         __keyops_revocation_reason: "{{ __keyops_compromise.revocation_reason }}"
-        __keyops_revokes_now: "{{ keyops_revoke_first | default(false) }}"
+        __keyops_revokes_now: "{{ keyops_revoke_first | default(false, true) }}"
 
 - name: Find the copies
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
@@ -93,7 +93,7 @@
   gather_facts: false
   vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:
-    __keyops_name: "compromise-{{ ([keyops_reason, keyops_departed_owner | default(__keyops_compromise.key_ids)] | to_json | hash('sha256'))[:8] }}.txt"
+    __keyops_name: "compromise-{{ ([keyops_reason, keyops_departed_owner | default(__keyops_compromise.key_ids, true)] | to_json | hash('sha256'))[:8] }}.txt"
     __keyops_report: "{{ keyops_compromise_report | default(__keyops_name) | keyops.lifecycle.controller_path }}"
   tasks:
     - name: List the certificates to revoke

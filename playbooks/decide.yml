@@ -32,7 +32,7 @@
           - keyops_purpose | default('') in ['destroy', 'lift_hold', 'protect']
           - >-
             keyops_decision_id is defined or (keyops_reason is defined and keyops_decision_key is defined
-            and keyops_decision_certificate is defined
+            and keyops_decision_certificate | default('') != ''
             and (keyops_decision_keys is defined or keyops_key_owner is defined or keyops_purpose == 'protect'))
         fail_msg: >-
           Set keyops_vault and keyops_purpose (destroy, lift_hold or protect). To request a decision, also set keyops_reason,
@@ -47,9 +47,9 @@
         keys: "{{ keyops_decision_keys | default(omit) }}"
         key_owner: "{{ omit if keyops_decision_keys is defined else keyops_key_owner | default(omit) }}"
         reason: "{{ keyops_reason }}"
-        expires_in: "{{ keyops_expires_in | default(omit) }}"
+        expires_in: "{{ omit if keyops_expires_in | default('') == '' else keyops_expires_in }}"
         signing_key: "{{ keyops_decision_key }}"
-        signing_key_passphrase: "{{ keyops_decision_passphrase | default(omit) }}"
+        signing_key_passphrase: "{{ keyops_decision_passphrase | default(omit, true) }}"
         signing_certificate: >-
           {{ lookup('ansible.builtin.file', keyops_decision_certificate | keyops.lifecycle.controller_path) }}
       register: __keyops_decision
@@ -68,11 +68,11 @@
         vault: "{{ lookup('keyops.lifecycle.vault', 'destroyer') }}"
         decision_id: "{{ keyops_decision_id }}"
         purpose: "{{ keyops_purpose }}"
-        expected_heads: "{{ keyops_expected_heads | default([]) | rejectattr('digest', 'in', keyops_known_lost_heads | default([])) }}"
+        expected_heads: "{{ keyops_expected_heads | default([]) | rejectattr('digest', 'in', keyops_known_lost_heads | default([], true)) }}"
         recovery_groups: "{{ __keyops_all_groups }}"
-        certificate: "{{ keyops_destruction_certificate | default(omit) }}"
+        certificate: "{{ keyops_destruction_certificate | default(omit, true) }}"
         signing_key: "{{ keyops_decision_key | default(omit) }}"
-        signing_key_passphrase: "{{ keyops_decision_passphrase | default(omit) }}"
+        signing_key_passphrase: "{{ keyops_decision_passphrase | default(omit, true) }}"
       register: __keyops_destruction
       when: keyops_decision_id is defined and keyops_purpose in ['destroy', 'protect']
 

@@ -27,8 +27,8 @@
         that:
           - query('ansible.builtin.varnames', '^keyops_vault(_of)?$') | length > 0
           - >-
-            (keyops_deposit_group is defined and keyops_deposit_file is defined and keyops_deposit_key is defined)
-            or (keyops_deposit_receipt is defined and keyops_deposit_receipt_certificate is defined)
+            (keyops_deposit_group is defined and keyops_deposit_file | default('') != '' and keyops_deposit_key is defined)
+            or (keyops_deposit_receipt | default('') != '' and keyops_deposit_receipt_certificate | default('') != '')
         fail_msg: >-
           Set keyops_vault. To write a deposit, also set keyops_deposit_group, keyops_deposit_file and keyops_deposit_key; to store a
           receipt, keyops_deposit_receipt and keyops_deposit_receipt_certificate.
@@ -41,16 +41,16 @@
         recovery_groups: "{{ __keyops_all_groups }}"
         dest: "{{ keyops_deposit_file }}"
         signing_key: "{{ keyops_deposit_key }}"
-        signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit) }}"
+        signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit, true) }}"
       register: __keyops_written
-      when: keyops_deposit_file is defined
+      when: keyops_deposit_file | default('') != ''
 
     - name: Show what was written
       ansible.builtin.debug:
         msg: >-
           {{ __keyops_written.dest }} {{ ('would be written' if ansible_check_mode else 'was written') if __keyops_written is changed else 'is up to date' }},
           with {{ __keyops_written.key_count }} key(s). The agency verifies it with the playbook verify_deposit, and returns a receipt.
-      when: keyops_deposit_file is defined
+      when: keyops_deposit_file | default('') != ''
 
     - name: Store the receipt
       keyops.lifecycle.deposit_receipt:
@@ -59,14 +59,14 @@
         recovery_groups: "{{ __keyops_all_groups }}"
         certificate: "{{ lookup('ansible.builtin.file', keyops_deposit_receipt_certificate | keyops.lifecycle.controller_path) }}"
       register: __keyops_received
-      when: keyops_deposit_receipt is defined
+      when: keyops_deposit_receipt | default('') != ''
 
     - name: Show what the agency does not have yet
       ansible.builtin.debug:
         msg: >-
           The agency has the deposit of {{ __keyops_received.deposited }}, with {{ __keyops_received.key_count }} key(s). Archived or changed since:
           {{ __keyops_received.results | map(attribute='key_owner') | unique | sort | join(', ') or 'none' }}.
-      when: keyops_deposit_receipt is defined
+      when: keyops_deposit_receipt | default('') != ''
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:
@@ -81,5 +81,5 @@
           (docs/reference/agents.md), then write a new deposit and store its receipt.
       vars:
         __keyops_unusable: >-
-          {{ (__keyops_received if keyops_deposit_receipt is defined else __keyops_written).results | selectattr('state', 'eq', 'unusable') }}
+          {{ (__keyops_received if keyops_deposit_receipt | default('') != '' else __keyops_written).results | selectattr('state', 'eq', 'unusable') }}
       when: __keyops_unusable | length > 0

@@ -32,7 +32,7 @@
         that:
           - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_agent is defined
-          - keyops_successor_file is defined
+          - keyops_successor_file | default('') != ''
         fail_msg: >-
           Set keyops_vault, keyops_agent (your name in the recovery group), and keyops_successor_file (the agent.yml
           of your successor).

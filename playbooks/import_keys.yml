@@ -35,7 +35,7 @@
         path: "{{ keyops_import_dir }}"
         list: "{{ keyops_import_list }}"
         report: >-
-          {{ keyops_import_report | default('keyops-import-' ~ inventory_hostname ~ '.csv') }}
+          {{ keyops_import_report | default('keyops-import-' ~ inventory_hostname ~ '.csv', true) }}
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
         vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"

@@ -26,7 +26,8 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_vault_copy is defined or keyops_accept_rollback is defined or keyops_accept_new_vault is defined or keyops_dismiss_bans is defined
+          - keyops_vault_copy | default('') != '' or keyops_accept_rollback | default('') != ''
+            or keyops_accept_new_vault | default('') != '' or keyops_dismiss_bans | default('') != ''
         fail_msg: Set keyops_vault_copy (the file that an agent has sent back), keyops_accept_rollback or keyops_accept_new_vault.
         quiet: true
 
@@ -38,7 +39,7 @@
         copy: "{{ keyops_vault_copy | default(omit) }}"
         accept_rollback: "{{ keyops_accept_rollback | default(omit) }}"
         accept_new_vault: "{{ keyops_accept_new_vault | default(omit) }}"
-        dismiss_bans: "{{ keyops_dismiss_bans | default(omit) }}"
+        dismiss_bans: "{{ keyops_dismiss_bans | default(omit, true) }}"
         recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold | default(omit) }}"
       register: __keyops_merged
@@ -54,7 +55,7 @@
           {{ __keyops_merged.results | map(attribute='statements') | sum }} statement(s) {{ 'would be' if ansible_check_mode else 'are' }}
           new in the vault, signed by:
           {{ __keyops_merged.results | map(attribute='agent') | join(', ') or 'nobody' }}.
-      when: keyops_vault_copy is defined
+      when: keyops_vault_copy | default('') != ''
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

@@ -38,7 +38,7 @@
       keyops.lifecycle.agent_proof:
         vault: "{{ lookup('keyops.lifecycle.vault', 'agent') }}"
         agent: "{{ keyops_agent }}"
-        sample: "{{ keyops_proof_sample | default(20) }}"
+        sample: "{{ 20 if keyops_proof_sample | default('') == '' else keyops_proof_sample }}"
         encryption_key: "{{ __keyops_own_encryption_key }}"
         encryption_key_passphrase: "{{ __keyops_encryption_passphrase }}"
         encryption_key_pin: "{{ __keyops_encryption_pin }}"

@@ -35,7 +35,7 @@
           - keyops_agent is defined
           - keyops_lost_agent is defined
           - keyops_recipient is defined
-          - keyops_successor_file is defined
+          - keyops_successor_file | default('') != ''
         fail_msg: >-
           Set keyops_vault, keyops_agent (your name in the recovery group), keyops_lost_agent, keyops_recipient (the agent
           chosen to reconstruct the lost shares), and keyops_successor_file (the agent.yml of the successor).
@@ -49,7 +49,7 @@
         recipient: "{{ keyops_recipient }}"
         recipient_post_quantum_certificate: >-
           {{ (lookup('ansible.builtin.file', keyops_recipient_file | keyops.lifecycle.controller_path) | from_yaml).post_quantum_certificate | default(omit)
-             if keyops_recipient_file is defined else omit }}
+             if keyops_recipient_file | default('') != '' else omit }}
         successor: "{{ lookup('ansible.builtin.file', keyops_successor_file | keyops.lifecycle.controller_path) | from_yaml }}"
         encryption_key: "{{ __keyops_own_encryption_key }}"
         encryption_key_passphrase: "{{ __keyops_encryption_passphrase }}"

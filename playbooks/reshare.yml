@@ -33,7 +33,7 @@
         that:
           - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_agent is defined
-          - keyops_group is defined
+          - keyops_group | default('') != ''
           - keyops_new_threshold is defined
           - keyops_new_agents is defined
           - keyops_recipient is defined
@@ -51,7 +51,7 @@
         recipient: "{{ keyops_recipient }}"
         recipient_post_quantum_certificate: >-
           {{ (lookup('ansible.builtin.file', keyops_recipient_file | keyops.lifecycle.controller_path) | from_yaml).post_quantum_certificate | default(omit)
-             if keyops_recipient_file is defined else omit }}
+             if keyops_recipient_file | default('') != '' else omit }}
         prover: "{{ keyops_prover }}"
         new_group:
           name: "{{ keyops_group }}"

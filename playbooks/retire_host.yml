@@ -20,7 +20,7 @@
   tasks:
     - name: Check that there are hosts to work on
       keyops.lifecycle.inventory_check:
-        runs_on: "{{ 'former_hosts' if keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool else 'named_hosts' }}"
+        runs_on: "{{ 'former_hosts' if keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false, true) | bool else 'named_hosts' }}"
       run_once: true
 
 - name: Retire hosts
@@ -30,7 +30,7 @@
   gather_facts: false
   vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:
-    __keyops_host_exists: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false) | bool) }}"
+    __keyops_host_exists: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false, true) | bool) }}"
     __keyops_retires_play_hosts: true
     __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([]) }}"
     # The second list adds the certificates that follow from the issuer.

@@ -33,7 +33,7 @@
         that:
           - query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
           - keyops_agent is defined
-          - keyops_predecessor is defined or keyops_group is defined
+          - keyops_predecessor | default('') != '' or keyops_group | default('') != ''
         fail_msg: >-
           Set keyops_vault, keyops_agent (your name in the recovery group), and keyops_predecessor (the departing agent) or keyops_group (a
           group that has new shares).
@@ -43,8 +43,8 @@
       keyops.lifecycle.share_takeover:
         vault: "{{ lookup('keyops.lifecycle.vault', 'agent') }}"
         agent: "{{ keyops_agent }}"
-        predecessor: "{{ keyops_predecessor | default(omit) }}"
-        group: "{{ keyops_group | default(omit) }}"
+        predecessor: "{{ keyops_predecessor | default(omit, true) }}"
+        group: "{{ keyops_group | default(omit, true) }}"
         encryption_key: "{{ __keyops_own_encryption_key }}"
         encryption_key_passphrase: "{{ __keyops_encryption_passphrase }}"
         encryption_key_pin: "{{ __keyops_encryption_pin }}"
@@ -74,7 +74,7 @@
         __keyops_completion: "an administrator runs the playbook complete_handover with keyops_group={{ keyops_group | default('') }}"
         __keyops_next: >-
           {{ 'An administrator now replaces ' ~ keyops_predecessor ~ ' with ' ~ keyops_agent ~ ' in keyops_recovery_groups, and runs the '
-             ~ 'playbook complete_handover with keyops_agent=' ~ keyops_predecessor if keyops_group is not defined
+             ~ 'playbook complete_handover with keyops_agent=' ~ keyops_predecessor if keyops_group | default('') == ''
              else 'Next, ' ~ __keyops_takeover.awaited | join(', then ') ~ ' must run this playbook. After that ' ~ __keyops_completion
              if __keyops_takeover.awaited else 'All agents of the group have done this. Now ' ~ __keyops_completion }}
 

@@ -25,9 +25,9 @@
     - name: Check the required variables
       ansible.builtin.assert:
         that:
-          - keyops_deposit_file is defined
-          - keyops_depositor_certificate is defined
-          - keyops_deposit_receipt is defined
+          - keyops_deposit_file | default('') != ''
+          - keyops_depositor_certificate | default('') != ''
+          - keyops_deposit_receipt | default('') != ''
           - keyops_deposit_key is defined
         fail_msg: >-
           Set keyops_deposit_file, keyops_depositor_certificate (the depositor's, received in person),
@@ -42,7 +42,7 @@
           {{ lookup('ansible.builtin.file', keyops_depositor_certificate | keyops.lifecycle.controller_path) }}
         receipt: "{{ keyops_deposit_receipt }}"
         signing_key: "{{ keyops_deposit_key }}"
-        signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit) }}"
+        signing_key_passphrase: "{{ keyops_deposit_passphrase | default(omit, true) }}"
       register: __keyops_verified
 
     - name: Show the contents of the deposit

@@ -29,7 +29,7 @@
         vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', hosts=groups['all']) }}"
         expected_heads: "{{ keyops_expected_heads | default([]) }}"
         signing_certificates: "{{ keyops_log_signing_certificates | default([]) }}"
-        known_problems: "{{ keyops_known_log_problems | default([]) }}"
+        known_problems: "{{ keyops_known_log_problems | default([], true) }}"
         since: 999999999999  # all events are checked, and none is returned
         fail_on_problems: true
       register: __keyops_log

@@ -8,21 +8,21 @@
     recovery_groups: "{{ __keyops_all_groups }}"
     reason: "{{ keyops_reason }}"
     key_ids: >-
-      {{ __keyops_compromise.key_ids if keyops_compromised_certificate is defined and not __keyops_reads_file | bool
-         else keyops_compromised_keys | default(omit) }}
+      {{ __keyops_compromise.key_ids if keyops_compromised_certificate | default('') != '' and not __keyops_reads_file | bool
+         else keyops_compromised_keys | default(omit, true) }}
     certificate: >-
       {{ keyops_compromised_certificate | keyops.lifecycle.controller_path
-         if keyops_compromised_certificate is defined and __keyops_reads_file | bool else omit }}
+         if keyops_compromised_certificate | default('') != '' and __keyops_reads_file | bool else omit }}
     host: "{{ keyops_compromised_host | default(omit) }}"
-    rebuilt: "{{ keyops_rebuilt | default(omit) }}"
-    departed_owner: "{{ keyops_departed_owner | default(omit) }}"
-    returned: "{{ keyops_returned | default(omit) }}"
+    rebuilt: "{{ keyops_rebuilt | default(omit, true) }}"
+    departed_owner: "{{ keyops_departed_owner | default(omit, true) }}"
+    returned: "{{ keyops_returned | default(omit, true) }}"
     spared: "{{ keyops_spared_keys | default(omit) }}"
-    revoke_first: "{{ keyops_revoke_first | default(omit) }}"
+    revoke_first: "{{ keyops_revoke_first | default(omit, true) }}"
     fleet: "{{ query('ansible.builtin.inventory_hostnames', keyops_hosts | default('all:!localhost')) }}"
     found_as: "{{ omit if __keyops_step == 'ban' else '__keyops_searched' }}"
     revoked: "{{ __keyops_revoked | default([]) }}"
-    revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) if __keyops_step in ['revoke', 'report'] else [] }}"
+    revoked_by_hand: "{{ keyops_revoked_by_hand | default([], true) if __keyops_step in ['revoke', 'report'] else [] }}"
     dest: "{{ __keyops_report if __keyops_step == 'report' else omit }}"
   vars:
     # The rotation may replace the certificate's file, so the later steps use what the first has stored in the vault.

@@ -9,18 +9,18 @@
     host: "{{ __keyops_assigned[inventory_hostname] | join(',') }}"
     other_hosts: "{{ __keyops_other_hosts if __keyops_stage in ['check', 'begin'] or ansible_check_mode else [] }}"
     reason: "{{ keyops_reason }}"
-    rebuilt: "{{ keyops_rebuilt | default(omit) }}"
+    rebuilt: "{{ keyops_rebuilt | default(omit, true) }}"
     found: "{{ __keyops_searched | default(omit) if __keyops_host_exists | bool else omit }}"
     expendable: >-
       {{ __keyops_keys | selectattr('destroy_unarchived', 'defined') | selectattr('destroy_unarchived', 'truthy', true) | map(attribute='key') }}
     revoked: "{{ __keyops_revoked | default([]) }}"
-    revoked_by_hand: "{{ keyops_revoked_by_hand | default([]) }}"
+    revoked_by_hand: "{{ keyops_revoked_by_hand | default([], true) }}"
     # Each serial number must belong to one of the hosts. With several, that is known only once all have been checked.
     other_serials: >-
       {{ [] if ansible_play_hosts_all | length == 1
          else ansible_play_hosts | map('extract', hostvars) | map(attribute='__keyops_retirement.serials', default=[]) | flatten
-           if __keyops_stage == 'begin' and keyops_revoked_by_hand is defined
-         else keyops_revoked_by_hand | default([]) }}
+           if __keyops_stage == 'begin' and keyops_revoked_by_hand | default('') != ''
+         else keyops_revoked_by_hand | default([], true) }}
     record: "{{ __keyops_stage in ['begin', 'record'] }}"
     finish: "{{ __keyops_stage == 'finish' }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

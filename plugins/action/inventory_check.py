@@ -6,8 +6,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from functools import partial
+from collections.abc import Callable, Iterable, Iterator
+from functools import cache, partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -22,10 +22,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     repeated_failures,
     required_hosts,
     variable_names,
+    wrapper_variables,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
+    list_command_playbooks,
     read_host_variables,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -36,6 +38,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.inventory_
 
 #: A playbook sets this variable on the task that fails an unreachable host.
 _EXCUSES_OFFLINE_HOST = "__keyops_excuses_offline_host"
+#: The playbook provision sets this variable, because a key that breaks an ignored policy would stay in use.
+_NEEDS_POLICY = "__keyops_needs_policy"
+#: A playbook that has no task with ``runs_on`` sets this variable on its first check.
+_CHECKS_WRAPPER = "__keyops_checks_wrapper"
 
 
 class ActionModule(LifecycleAction):
@@ -50,6 +56,8 @@ class ActionModule(LifecycleAction):
         if job_artifact.REQUEST in self._variables:
             read_variable = partial(evaluate, self._templar, self._variables)
             return job_artifact.run(self._variables, read_variable, lockstep=not self._lets_hosts_run_ahead())
+        if self._variables.get(_CHECKS_WRAPPER):
+            self._check_wrapper(lambda: self._variables["ansible_play_hosts_all"])
         if self._variables.get(_EXCUSES_OFFLINE_HOST) and task.is_offline_host(task.host):
             return {"changed": False, "results": []}
         if repeated_failures.REQUEST in self._variables:
@@ -100,6 +108,7 @@ class ActionModule(LifecycleAction):
             variables=required,
             list_variables=lambda name: next(self._read_hosts([name])).variables,
         )
+        self._check_wrapper(lambda: required_hosts.list_targets(runs_on, run))
         warnings = []
         if required:
             is_partial = runs_on == "hosts" and required_hosts.excludes_targets(run)
@@ -113,6 +122,21 @@ class ActionModule(LifecycleAction):
         if job_artifact.PLAYBOOK in self._variables and runs_on == "hosts" and required_hosts.excludes_all_targets(run):
             return {**job_artifact.finish_without_hosts(self._variables), "warnings": warnings}
         return {"changed": False, "results": [], "warnings": warnings}
+
+    def _check_wrapper(self, list_hosts: Callable[[], list[str]]) -> None:
+        """Report ignored variables next to the user's playbook at once, since they may explain a later error."""
+        inventories = self._variables.get("ansible_inventory_sources") or ()
+        directories = wrapper_variables.list_directories(list_command_playbooks(), inventories)
+        if not directories:
+            return
+        files = list(wrapper_variables.read(directories, self._variables["groups"], list_hosts(), self._loader))
+        of_play = self._read_play_variables()
+
+        @cache
+        def read_host(name: str) -> Host:
+            return self._read_host(name, {**read_host_variables(name, self._variables), **of_play}, set())
+
+        inventory_check.check_wrapper_variables(files, read_host, _NEEDS_POLICY in self._variables, self._warn)
 
     def _read_hosts(self, names: Iterable[str]) -> Iterator[Host]:
         """Yield each named host with its unevaluated variables."""

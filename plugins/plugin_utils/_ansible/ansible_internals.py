@@ -18,6 +18,7 @@
 - ``_task_fields``, ``_task`` and ``_result`` are how callbacks read a result before ansible-core 2.19.
 - ``Task.get_ds`` returns a task as it was written, and ``_parent`` leads to its play.
 - The task, its play, its connection and its variable manager have no documented interface; ``ModuleRunner`` wraps them.
+- ``find_vars_files`` of the loader applies Ansible's rules for the names of files in group_vars and host_vars.
 - ``split_host_pattern`` and the class of the lookup ``inventory_hostnames`` interpret host patterns.
 
 Signatures vary between ansible-core 2.17 and 2.22, so the overrides pass on any further arguments and return values.
@@ -344,6 +345,16 @@ def read_registered(host: str, task_vars: Mapping[str, Any], name: str, default:
 def list_matches(pattern: str, groups: Mapping[str, Sequence[str]], loader: Any) -> list[str]:
     """Return the hosts that a pattern matches, regardless of --limit."""
     return inventory_hostnames.LookupModule(loader).run([pattern], {"groups": groups})
+
+
+def list_command_playbooks() -> list[str]:
+    """Return the playbooks on the command line, as paths or as names in a collection."""
+    return list(context.CLIARGS.get("args") or ())
+
+
+def list_vars_files(directory: Path, name: str, loader: Any) -> list[Path]:
+    """Return the files of a group or host in a directory such as group_vars, without reading them."""
+    return [Path(os.fsdecode(path)) for path in loader.find_vars_files(str(directory), name)]
 
 
 def split_pattern(pattern: str) -> list[str]:

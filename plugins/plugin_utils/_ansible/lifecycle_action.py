@@ -57,12 +57,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     advisory_policy,
     batch_sizes,
+    blank_variables,
     controller_paths,
     expected_heads,
     fact_names,
     host_remedies,
     hsm_keys,
     id_file,
+    named_hosts,
     run_heads,
     run_logins,
     shared_hsms,
@@ -240,6 +242,13 @@ class LifecycleAction(ModuleRunner):
         """Return the name of the host on which the task's module runs."""
         return str(self._delegated_host or self._variables.get("inventory_hostname", "localhost"))
 
+    def _is_delegated_outside_inventory(self) -> bool:
+        """Return whether the module runs on a host whose connection settings and other variables this run lacks."""
+        host = self._delegated_host
+        if host is None or named_hosts.is_controller(host):
+            return False
+        return host not in self._variables.get("groups", {}).get("all", ())
+
     def _explain_unreachable(self, error: AnsibleConnectionFailure) -> str:
         """Return the message for a host that does not answer."""
         return f"{_remedies.offer('the host is unreachable', 'reach_host', host=self._get_target_host())}: {error}"
@@ -262,6 +271,8 @@ class LifecycleAction(ModuleRunner):
             failure["changed"] = True
         if "error_class" in failure:  # Ansible's headline would be the host's message, without what was added to it
             failure.pop("exception", None)
+        if "msg" in failure:
+            failure["msg"] = blank_variables.explain(str(failure["msg"]), self._variables)
         mistyped = [variable_names.describe_unknown(name) for name in variable_names.find_unknown(self._variables)]
         return add_warnings(failure, mistyped)
 
@@ -366,6 +377,8 @@ class LifecycleAction(ModuleRunner):
         host_remedies.offer_again(result.pop("remedies", None))
         if result.get("failed") or "digest" not in result:
             result.pop("results", None)
+            if "msg" in result and self._is_delegated_outside_inventory():
+                result["msg"] = f"{named_hosts.describe_absent(self._get_target_host())}. {result['msg']}"
             raise HostFailed({**result, "failed": True})
         answer = result.pop("relay", None)
         if not isinstance(result.get("results"), list):

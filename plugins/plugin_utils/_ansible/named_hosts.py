@@ -34,3 +34,8 @@ def assign(names: Iterable[str], available: Collection[str]) -> dict[str, list[s
         host = name if name in available else controller
         assigned.setdefault(host, []).append(name)
     return assigned
+
+
+def describe_absent(host: str) -> str:
+    """Return the message that a host on which others depend, such as a CA's, is missing from the inventory."""
+    return f"{host} is not a host of the inventory; check its name, and if this job is a slice, run it without slicing"

@@ -101,6 +101,17 @@ def excludes_all_targets(run: Run) -> bool:
     return _list_included(run).isdisjoint(list_matches(_read_pattern(run), run.groups, run.loader))
 
 
+def list_targets(runs_on: str, run: Run) -> list[str]:
+    """Return the hosts within ``--limit`` whose variables the playbook uses."""
+    if runs_on == "hosts":
+        targets = set(list_matches(_read_pattern(run), run.groups, run.loader))
+    elif runs_on == "host":
+        targets = {str(run.keyops_host)}
+    else:
+        return list(run.included)
+    return [name for name in run.included if name in targets]
+
+
 def _require_controller(run: Run) -> None:
     """Raise InventoryMistake if the playbook run's ``--limit`` excludes localhost."""
     if _excludes_controller(run):
@@ -150,6 +161,8 @@ def _require_host(run: Run) -> None:
     The user names that host in the variable ``keyops_host``.
     """
     host = run.keyops_host
+    if host == "":
+        raise InventoryMistake(f"keyops_host is empty. {offer(_NAME_HOST, 'correct')}")
     if host is None and run.inventory_keyops_host is None:
         raise InventoryMistake(f"keyops_host is missing. {_NAME_HOST}")
     if host is None and run.inventory_keyops_host != _CONTROLLER:
@@ -213,6 +226,9 @@ def _read_pattern(run: Run) -> str:
     """
     if run.keyops_hosts is None:
         return _DEFAULT_PATTERN
+    if run.keyops_hosts == "":
+        remedy = offer("Give a host pattern, or omit the variable to select all hosts", "correct")
+        raise InventoryMistake(f"keyops_hosts is blank, so nothing was done. {remedy}.")
     if isinstance(run.keyops_hosts, (list, tuple)):
         return ",".join(map(str, run.keyops_hosts))
     return str(run.keyops_hosts)

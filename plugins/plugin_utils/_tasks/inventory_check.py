@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inventory_check import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.wrapper_variables import VarsFile
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
 
 #: The maximum number of hosts or keys in one message.
@@ -121,6 +122,41 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: b
         return [f"This playbook has no work within the limit. {missing}"]
     mistyped = [variable_names.describe_unknown(name, _join_first_names(on)) for name, on in unknown.items()]
     raise InventoryMistake(" ".join([missing, *mistyped]))
+
+
+def check_wrapper_variables(
+    files: Sequence[VarsFile], read_host: Callable[[str], Host], needs_policy: bool, warn: Callable[[str], None]
+) -> None:
+    """Warn of each variable next to the user's playbook that a host lacks in this collection's plays.
+
+    Raises:
+        InventoryMistake: ``needs_policy`` is set, and a host with keys and ``keyops_strict`` lacks its policy.
+    """
+    ignored: dict[str, list[tuple[str, Host]]] = {}
+    for file in files:
+        for name in file.names or ():
+            for host in map(read_host, file.hosts):
+                if name not in host.variables:
+                    ignored.setdefault(name, []).append((str(file.path), host))
+
+    for name, definitions in ignored.items():
+        warn(_report_ignored(name, definitions))
+    unread = [str(file.path) for file in files if file.names is None]
+    if ignored and unread:  # alone, such a file probably has the secrets of the user's other plays
+        warn(f"Also ignored, and encrypted or unreadable, so not searched for variables: {_join_first_names(unread)}.")
+
+    policies = ignored.get("keyops_policy", []) if needs_policy else []
+    if any(variable_names.has_all(["keyops_keys"], host.variables) and _is_strict(host) for _path, host in policies):
+        raise InventoryMistake(f"{_report_ignored('keyops_policy', policies)} With keyops_strict this is an error.")
+
+
+def _report_ignored(name: str, definitions: Sequence[tuple[str, Host]]) -> str:
+    paths = _join_first_names(sorted({path for path, _host in definitions}))
+    hosts = _join_first_names(sorted({host.name for _path, host in definitions}))
+    return (
+        f"{name} in {paths} is ignored for {hosts}: a collection's playbook does not read group_vars or host_vars next "
+        "to yours. Move it to the inventory, or to the vars of import_playbook."
+    )
 
 
 def check_card_algorithms(host: Host) -> None:

@@ -8,7 +8,7 @@
     key_owner: "{{ keyops_data_owner }}"
     email: "{{ keyops_request_email | default(omit) }}"
     reason: "{{ keyops_reason }}"
-    expires_in: "{{ keyops_expires_in }}"
+    expires_in: "{{ omit if keyops_expires_in | default('') == '' else keyops_expires_in }}"
     signing_key: "{{ keyops_requester_key }}"
     signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
     signing_certificate: "{{ __keyops_signing_certificate }}"

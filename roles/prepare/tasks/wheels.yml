@@ -8,7 +8,7 @@
     state: directory
     mode: "0755"
   become: true
-  when: keyops_wheels is defined
+  when: keyops_wheels | default('') != ''
 
 # For a host that cannot reach a package index.
 - name: Copy the wheels to the host
@@ -18,7 +18,7 @@
     mode: "0644"
     directory_mode: "0755"
   become: true
-  when: keyops_wheels is defined
+  when: keyops_wheels | default('') != ''
 
 - name: Install them into the virtual environment
   ansible.builtin.command:
@@ -27,7 +27,7 @@
   changed_when: true
   vars:
     __keyops_source: >-
-      {{ ['--no-index', '--find-links', __keyops_wheels_on_host] if keyops_wheels is defined
+      {{ ['--no-index', '--find-links', __keyops_wheels_on_host] if keyops_wheels | default('') != ''
          else ['--index-url', keyops_package_index] if keyops_package_index is defined else [] }}
 
 - name: Report the installation that check mode has skipped

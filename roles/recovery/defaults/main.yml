@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 keyops_keys: []
-keyops_key_owner: "{{ keyops_former_host | default(inventory_hostname) }}"
+keyops_key_owner: "{{ keyops_former_host | default(inventory_hostname, true) }}"
 keyops_expires_in: 24h
 keyops_request_key_ids: []
 keyops_request_keys: []

@@ -12,7 +12,7 @@
     destination: "{{ __keyops_wanted_request.destination | default(omit) }}"
     email: "{{ __keyops_wanted_request.email | default(omit) }}"
     reason: "{{ keyops_reason }}"
-    expires_in: "{{ keyops_expires_in }}"
+    expires_in: "{{ omit if keyops_expires_in | default('') == '' else keyops_expires_in }}"
     signing_key: "{{ keyops_requester_key }}"
     signing_key_passphrase: "{{ keyops_requester_passphrase | default(omit) }}"
     signing_key_pin: "{{ keyops_requester_pin | default(omit) }}"

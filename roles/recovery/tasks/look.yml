@@ -7,7 +7,7 @@
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     places: "{{ keyops_request_places | default(omit) }}"
     keys: "{{ __keyops_keys | keyops.lifecycle.key_options('lost_key_info') }}"
-    former_host: "{{ keyops_former_host | default(omit) }}"
+    former_host: "{{ keyops_former_host | default(omit, true) }}"
     key_owner: "{{ keyops_key_owner }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_known

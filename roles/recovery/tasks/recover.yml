@@ -11,7 +11,7 @@
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     request_id: "{{ __keyops_request_id }}"
   register: __keyops_requested
-  when: __keyops_has_request | bool and keyops_recover_keys is not defined and keyops_recover_into is not defined
+  when: __keyops_has_request | bool and keyops_recover_keys | default('') == '' and keyops_recover_into | default('') == ''
 
 - name: Check that every key has a destination on this host
   ansible.builtin.assert:
@@ -24,19 +24,19 @@
   vars:
     __keyops_without_destination: >-
       {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_destinations | map(attribute='key_id')) }}
-  when: __keyops_has_request | bool and keyops_recover_keys is not defined and keyops_recover_into is not defined
+  when: __keyops_has_request | bool and keyops_recover_keys | default('') == '' and keyops_recover_into | default('') == ''
 
 - name: Refuse to drop a passphrase because an item's path is mistyped
   keyops.lifecycle.lost_key_info:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     keys: "{{ __keyops_keys | keyops.lifecycle.key_options('key_archive') | keyops.lifecycle.key_options('lost_key_info') }}"
     unlisted_destinations: "{{ __keyops_unlisted }}"
-    former_host: "{{ keyops_former_host | default(omit) }}"
+    former_host: "{{ keyops_former_host | default(omit, true) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   vars:
     __keyops_unlisted: >-
       {{ __keyops_destinations | rejectattr('passphrase', 'defined') | map(attribute='key') | difference(__keyops_keys | map(attribute='key')) }}
-  when: keyops_recover_keys is not defined and __keyops_unlisted | length > 0
+  when: keyops_recover_keys | default('') == '' and __keyops_unlisted | length > 0
 
 - name: Recover the keys
   block:
@@ -44,8 +44,9 @@
       keyops.lifecycle.key_recovery:
         vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
         request_id: "{{ __keyops_request_id }}"
-        keys: "{{ keyops_recover_keys | default(omit if keyops_recover_into is defined else __keyops_destinations) }}"
-        into: "{{ keyops_recover_into | default(omit) }}"
+        keys: >-
+          {{ keyops_recover_keys if keyops_recover_keys | default('') != '' else omit if keyops_recover_into | default('') != '' else __keyops_destinations }}
+        into: "{{ omit if keyops_recover_into | default('') == '' else keyops_recover_into }}"
         # Other recoveries must not depend on the agents' files, which this variable usually reads.
         recovery_groups: >-
           {{ keyops_recovery_groups | default([]) if __keyops_keys | selectattr('through_memory', 'defined') | list else [] }}
@@ -81,10 +82,10 @@
       keyops_keys (for a key that was rotated: in keyops_recover_keys), and run this again.
   vars:
     __keyops_without_file: >-
-      {{ keyops_recover_keys | default(__keyops_destinations) | rejectattr('certificate', 'defined')
+      {{ keyops_recover_keys | default(__keyops_destinations, true) | rejectattr('certificate', 'defined')
          | rejectattr('certificates_path', 'defined') | map(attribute='key')
          | intersect(__keyops_recovery.results | selectattr('certificates') | map(attribute='key')) }}
-  when: __keyops_has_request | bool and keyops_recover_into is not defined and __keyops_without_file | length > 0
+  when: __keyops_has_request | bool and keyops_recover_into | default('') == '' and __keyops_without_file | length > 0
 
 - name: Show how to use the recovered disk keys
   ansible.builtin.debug:

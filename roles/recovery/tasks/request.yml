@@ -12,7 +12,7 @@
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
     places: "{{ keyops_request_places | default(omit) }}"
     keys: "{{ __keyops_keys | keyops.lifecycle.key_options('lost_key_info') }}"
-    former_host: "{{ keyops_former_host | default(omit) }}"
+    former_host: "{{ keyops_former_host | default(omit, true) }}"
     key_owner: "{{ keyops_key_owner }}"
     selection:
       key_ids: "{{ keyops_request_key_ids }}"
@@ -20,7 +20,7 @@
       all: "{{ keyops_request_all | bool }}"
       email: "{{ keyops_request_email | default(omit) }}"
       disk: "{{ keyops_request_disk | default(omit) }}"
-      destination: "{{ keyops_request_destination | default(omit) }}"
+      destination: "{{ keyops_request_destination | default(omit, true) }}"
       skip_requested: "{{ __keyops_skips_requested | default(false) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_selected

@@ -14,5 +14,5 @@ __keyops_signing_certificate: >-
 __keyops_destinations: >-
   {{ __keyops_requested.results | default([])
      | keyops.lifecycle.recovery_places(__keyops_keys | keyops.lifecycle.key_options('key_recovery', keyops_issuer | default({})),
-                                        keyops_former_host | default(inventory_hostname),
+                                        keyops_former_host | default(inventory_hostname, true),
                                         __keyops_keys | keyops.lifecycle.key_options('private_key')) }}

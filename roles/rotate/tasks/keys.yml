@@ -9,7 +9,7 @@
     issuer: "{{ keyops_issuer or omit }}"
     only: "{{ keyops_rotate_only }}"
     key_ids: "{{ keyops_rotate_key_ids }}"
-    before: "{{ keyops_rotate_before | default(omit) }}"
+    before: "{{ keyops_rotate_before | default(omit, true) }}"
     ahead: "{{ keyops_rotate_ahead }}"
     keep: "{{ keyops_rotate_keep | default(omit) }}"
     compromised: "{{ __keyops_stolen | default([]) }}"

@@ -145,3 +145,13 @@ def test_a_value_that_was_cut_at_a_space_gets_a_warning(tmp_path: Path, value: s
     command = [CHECKOUT / "tests/tools/with-env", "ansible-playbook", "play.json", "-e", value]
     text = subprocess.check_output(command, cwd=tmp_path, stderr=subprocess.STDOUT, text=True, timeout=300)
     assert ("was cut" in text) is is_cut and "broke" not in text
+
+
+@pytest.mark.system
+@pytest.mark.full
+def test_the_error_says_that_a_slice_lacks_the_cas_host(tmp_path):
+    issuer = {"authority": {"host": "ca1", "key": f"{tmp_path}/ca.key", "certificate": f"{tmp_path}/ca.pem"}}
+    keys = [{"key": f"{tmp_path}/www.key", "purpose": "tls_server", "names": ["www.example.com"]}]
+    status, text = run_playbook(tmp_path, "provision", {"web1": {"keyops_keys": keys}}, keyops_issuer=issuer)
+    assert status == 2
+    assert "cannot sign: ca1 is not a host of the inventory; check its name, and if this job is a slice" in text, text

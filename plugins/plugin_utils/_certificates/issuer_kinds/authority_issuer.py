@@ -151,7 +151,7 @@ class AuthorityIssuer(Issuer):
         host = self.settings.get("host")
         if host is None or not hosts or host in hosts or named_hosts.is_controller(host):
             return []
-        return [f"issuer.authority.host: {host} is not a host of the inventory; check its name"]
+        return [f"issuer.authority.host: {named_hosts.describe_absent(host)}"]
 
     def inspect(self, playbook_dir: str, now: datetime.datetime) -> IssuerStatus:
         if "host" in self.settings:
