@@ -209,6 +209,16 @@ class DifferenceRow(TypedDict):
     command: str | None
 
 
+class UnlistedHostRow(TypedDict):
+    """A host that the inventory lacks. Only unexpired certificates count, and ``expires`` is that of the last."""
+
+    host: str
+    archived_key_count: int
+    uncertified_key_count: int
+    certificate_count: int
+    expires: str | None
+
+
 class Status(TypedDict):
     """The return value ``status``, in the format ``keyops-status/1``."""
 
@@ -226,6 +236,7 @@ class Status(TypedDict):
     alarms: list[TallyRow]
     at_risk: list[TallyRow]
     without_host: list[TallyRow]
+    unlisted_hosts: list[UnlistedHostRow]
     former_agents: list[TallyRow]
     holds: list[TallyRow]
     freezes: list[TallyRow]

@@ -13,7 +13,7 @@ A CA's key that has vanished from a host may have been moved, so it outlives the
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import refe
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, key_movements, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -33,8 +34,6 @@ class RetiringHost:
     Attributes:
         proven: The IDs of the keys whose possession the host has ever proven.
         present: The IDs of the keys that the retirement removes from the host.
-        others: The other hosts of the inventory.
-        leaving: The hosts that count as retired, although the vault may not record that yet.
         on_shared_hsms: The keys that count as proven by any host that shares them (shared_hsm_keys.py).
         is_searched: Whether the host still exists, so that ``present`` has all its keys.
     """
@@ -42,8 +41,6 @@ class RetiringHost:
     name: str
     proven: Collection[str]
     present: Collection[str]
-    others: Collection[str]
-    leaving: Collection[str]
     on_shared_hsms: Mapping[str, SharedKey] = field(default_factory=dict)
     is_searched: bool = False
 
@@ -61,50 +58,81 @@ class EndingKeys:
     outliving: Mapping[str, str]
 
 
-def classify(vault: Vault, survey: Survey, host: RetiringHost) -> EndingKeys:
-    """Divide the keys of a host that is being decommissioned into those that end with it and those that stay in use.
+def classify(
+    vault: Vault, survey: Survey, hosts: Sequence[RetiringHost], inventory: Set[str], leaving: Set[str]
+) -> dict[str, EndingKeys]:
+    """Divide each host's keys into those that end with it and those that stay in use. The vault is searched once.
 
-    A key stays in use if, for example, it was exported or other hosts have it. ``survey`` describes all archived keys.
+    Args:
+        survey: All archived keys.
+        leaving: The hosts that count as retired, although the vault may not record that yet. It includes ``hosts``.
     """
-    certificates = holdings.list_certificates(vault, host.name)
-    certified = {certificate.key_id for certificate in certificates}
+    names = [host.name for host in hosts]
+    certificates = holdings.find_certificates(vault, names)
+    key_ids = {host.name: _list_keys(vault, host, certificates[host.name], leaving) for host in hosts}
+    evidence = KeyEvidence(vault, set().union(*key_ids.values()), survey.archives)
+    hsm_identities = {key_id: key.identity for host in hosts for key_id, key in host.on_shared_hsms.items()}
+    dependants = holders.find_dependants(evidence, inventory, leaving, hsm_identities)
+    rotations = {(rotation.host, rotation.key_id) for rotation in evidence.replacements}
+    past = _Past(certificates, rotations, key_movements.read(vault, names))
+
+    classified = {}
+    for host in hosts:
+        reasons = _explain_outliving(vault, survey, host, key_ids[host.name], past)
+        for key_id in key_ids[host.name]:
+            if dependants[key_id]:
+                reasons[key_id] = _explain_sharing(dependants[key_id], inventory)
+        classified[host.name] = EndingKeys(frozenset(key_ids[host.name] - reasons.keys()), reasons)
+    return classified
+
+
+@dataclass(frozen=True)
+class _Past:
+    """What the retiring hosts have done. ``certificates`` is by host; ``rotations`` has hosts and replaced keys."""
+
+    certificates: Mapping[str, Sequence[KnownCertificate]]
+    rotations: Set[tuple[str, str]]
+    history: key_movements.History
+
+
+def _list_keys(
+    vault: Vault, host: RetiringHost, certificates: Sequence[KnownCertificate], leaving: Set[str]
+) -> set[str]:
+    """Return the IDs of the keys that may end with a host."""
     own = {*host.proven, *host.on_shared_hsms}
-    claimed = certified - own
+    claimed = {certificate.key_id for certificate in certificates} - own
 
     # The host that proved possession of a shared key may have been retired first.
     provers = {proof.key_id: proof.host for proof in KeyEvidence(vault, claimed).register_proofs}
-    retired = standing.find_retired(vault, provers.values()).union(host.leaving)
-    inherited = {key_id for key_id, prover in provers.items() if prover in retired}
-    key_ids = own | inherited
+    retired = standing.find_retired(vault, provers.values())
+    return own | {key_id for key_id, prover in provers.items() if prover in retired or prover in leaving}
 
-    evidence = KeyEvidence(vault, key_ids, survey.archives)
-    used_on_host = set(host.present)
-    used_on_host.update(rotation.key_id for rotation in evidence.replacements if rotation.host == host.name)
 
-    history = key_movements.read(vault, [host.name])
-    movements = history.hosts[host.name]
+def _explain_outliving(
+    vault: Vault, survey: Survey, host: RetiringHost, key_ids: set[str], past: _Past
+) -> dict[str, str]:
+    """Return, by key ID, why a host's key stays in use even if no other host is known to have it."""
+    certificates = past.certificates[host.name]
+    certified = {certificate.key_id for certificate in certificates}
+    used_on_host = {key_id for key_id in key_ids if (host.name, key_id) in past.rotations}.union(host.present)
+    movements = past.history.hosts[host.name]
     vanished = key_ids.difference(host.present, movements.removed_in_retirement) if host.is_searched else set()
     vanished_cas = {known.key_id for known in certificates if known.key_id in vanished and ca_notes.is_ca(known.der)}
     imported = _find_imported(KeyEvidence(vault, key_ids - used_on_host - certified, survey.archives), host.name)
-    hsm_identities = {key_id: shared_key.identity for key_id, shared_key in host.on_shared_hsms.items()}
-    dependants = holders.find_dependants(evidence, host.others, {host.name, *host.leaving}, hsm_identities)
 
     # Of several reasons for one key, the last is shown.
     key_ids_by_reason = {
         "the CA's key may have been moved. If the CA has ended, use the module revoked_certificates": vanished_cas,
-        "the host has not proven that it has the key": claimed - inherited,
+        "the host has not proven that it has the key": certified - key_ids,
         "the key was removed from the host earlier": (key_ids - used_on_host) & movements.removed,
         "the key was imported from a PKCS#12 file": imported,
-        "the key was exported or delivered": key_ids & history.exported,
+        "the key was exported or delivered": key_ids & past.history.exported,
     }
     reasons = {}
     for reason, outliving_key_ids in key_ids_by_reason.items():
         for key_id in outliving_key_ids:
             reasons[key_id] = reason
-    for key_id, names in dependants.items():
-        if names:
-            reasons[key_id] = _explain_sharing(names, host.others)
-    return EndingKeys(frozenset(key_ids - reasons.keys()), reasons)
+    return reasons
 
 
 def _find_imported(evidence: KeyEvidence, host: str) -> set[str]:

@@ -41,13 +41,13 @@ def require_none(
     """
     names = {_shorten(location) for location in locations}
     candidates = set(hosts) - proven_keys.list_proving_hosts(vault, survey.archives)
-    unseen = []
+    suspects = []
     for host in host_keys.list_in_service(vault, candidates):
         declared = read_declared(host)
-        may_have_same_name = declared is None or not names.isdisjoint(_list_certified_names(declared))
-        # A host that only has copies of signing keys has registered none, but has reported their certificates.
-        if may_have_same_name and not holdings.list_certificates(vault, host):
-            unseen.append(host)
+        if declared is None or not names.isdisjoint(_list_certified_names(declared)):
+            suspects.append(host)
+    # A host that only has copies of signing keys has registered none, but has reported their certificates.
+    unseen = [host for host, certificates in holdings.find_certificates(vault, suspects).items() if not certificates]
     if not unseen:
         return
 

@@ -10,7 +10,9 @@ proof (proven_keys.py). Only ``release_all`` writes.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
@@ -32,6 +34,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _CA_USAGE = "certificate_signing"
 
 
+@dataclass(frozen=True)
+class UnlistedHost:
+    """The certificates that a host has ever had, and the number of its signing keys that have never had one."""
+
+    certificates: Sequence[KnownCertificate] = ()
+    uncertified_key_count: int = 0
+
+
 def find_archived_keys(vault: Vault, hosts: Collection[str]) -> dict[str, dict[str, str]]:
     """Return, for exactly these hosts and by location, the IDs of the archived keys that they should have."""
     expected = location_notes.find_expected_by_host(vault, hosts)
@@ -46,6 +56,22 @@ def find_token_keys(vault: Vault, host: str) -> TokenKeys:
 def list_certificates(vault: Vault, host: str) -> list[KnownCertificate]:
     """Return every certificate that was ever observed on a host. It need not have had their keys."""
     return key_notes.read_certificates(vault, (), host)
+
+
+def find_certificates(vault: Vault, hosts: Collection[str]) -> dict[str, list[KnownCertificate]]:
+    """Return ``list_certificates`` for each host, from one listing."""
+    return key_notes.CertificateIndex(vault).read(hosts) if hosts else {}
+
+
+def find_unlisted(vault: Vault, hosts: Collection[str]) -> dict[str, UnlistedHost]:
+    """Return the claims of all other hosts than these that are not retired. This lists the signing register."""
+    listed = {"", *hosts}  # a certificate that an operator has supplied has no host
+    index = key_notes.CertificateIndex(vault)
+    uncertified = [key_id for key_id in signing_register.list_ids(vault) if not index.has_key(key_id)]
+    key_counts = Counter(signing_register.read_claimed_hosts(vault, uncertified).values())
+    names = index.find_other_hosts(listed).union(key_counts) - listed
+    names -= standing.find_retired(vault, names)
+    return {host: UnlistedHost(certificates, key_counts[host]) for host, certificates in index.read(names).items()}
 
 
 def find_rotations(vault: Vault, host: str, key_ids: Collection[str]) -> dict[str, Replacement]:

@@ -9,6 +9,7 @@ The whole log is read, and its signatures are not verified.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
@@ -24,6 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 #: The action under which a retirement is logged.
 RETIREMENT_ACTION = "retire_host"
 _PAGE_SIZE = 200
+#: The inverse of ``format_event_prefix``.
+_EVENT_PREFIX = re.compile(f"host (?P<host>.*?) is ({host_states.RETIRED}|{host_states.REBUILT}): ", re.DOTALL)
 
 
 @dataclass(frozen=True)
@@ -64,15 +67,16 @@ def read(vault: Vault, hosts: Iterable[str]) -> History:
         if event.action == "export":
             exported |= _select_keys(event)
         elif event.action == RETIREMENT_ACTION:  # only its detail names the retired host
-            for events in events_by_host.values():
-                events.append(event)
+            prefix = _EVENT_PREFIX.match(event.detail)
+            if prefix and prefix["host"] in events_by_host:
+                events_by_host[prefix["host"]].append(event)
         elif event.host in events_by_host:
             events_by_host[event.host].append(event)
     return History(frozenset(exported), {host: _trace(host, events) for host, events in events_by_host.items()})
 
 
 def _trace(host: str, events: Iterable[Event]) -> Movements:
-    """Return the result of a host's own events and of all retirements, oldest first."""
+    """Return the result of a host's own events and of its retirements, oldest first."""
     recovered: set[str] = set()
     erased: set[str] = set()
     removed: set[str] = set()

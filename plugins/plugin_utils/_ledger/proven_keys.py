@@ -10,7 +10,7 @@ The vault has no index by host, so each question reads the whole signing registe
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, RecoveryError
@@ -30,9 +30,19 @@ _PAGE_SIZE = 1000
 
 def list_proven(vault: Vault, archives: Archives, host: str) -> frozenset[str]:
     """Return the keys that a host has archived, registered as signing keys, or signed recovery requests with."""
-    proven = {record.key_id for record in chain.from_iterable(archives.values()) if record.host == host}
-    proven |= signing_register.find_proven_by(vault, _list_names(vault, paths.SIGNING), host)
-    return frozenset(proven).union(_iterate_requester_keys(vault, host))
+    return find_proven(vault, archives, [host])[host]
+
+
+def find_proven(vault: Vault, archives: Archives, hosts: Collection[str]) -> dict[str, frozenset[str]]:
+    """Return ``list_proven`` for each host, from one pass over the vault."""
+    if not hosts:
+        return {}
+    proven = signing_register.find_proven_by(vault, _list_names(vault, paths.SIGNING), hosts)
+    archived = ((record.host, record.key_id) for record in chain.from_iterable(archives.values()))
+    for host, key_id in chain(archived, _iterate_requester_keys(vault)):
+        if host in proven:
+            proven[host].add(key_id)
+    return {host: frozenset(key_ids) for host, key_ids in proven.items()}
 
 
 def list_claimed_on_tokens(vault: Vault, archives: Archives, host: str) -> frozenset[str]:
@@ -47,23 +57,21 @@ def list_proving_hosts(vault: Vault, archives: Archives) -> frozenset[str]:
     return archiving | signing_register.find_hosts_with_proof(vault, _list_names(vault, paths.SIGNING))
 
 
-def has_proof_or_claim(vault: Vault, archives: Archives, host: str) -> bool:
-    """Return whether the vault knows any key of a host. One that only had copies of signing keys has proven none."""
-    return bool(
-        list_proven(vault, archives, host)
-        or holdings.list_certificates(vault, host)
-        or holdings.find_token_keys(vault, host).current
-    )
+def select_unknown_hosts(vault: Vault, archives: Archives, hosts: Collection[str]) -> list[str]:
+    """Return the hosts of which the vault knows no key. One that only had copies of signing keys has proven none."""
+    unproven = [host for host, key_ids in find_proven(vault, archives, hosts).items() if not key_ids]
+    uncertified = [host for host, known in holdings.find_certificates(vault, unproven).items() if not known]
+    return [host for host in uncertified if not holdings.find_token_keys(vault, host).current]
 
 
-def _iterate_requester_keys(vault: Vault, host: str) -> Iterator[str]:
+def _iterate_requester_keys(vault: Vault) -> Iterator[tuple[str, str]]:
+    """Yield the host of each recovery request, and the ID of the key that has signed it."""
     request_paths = map(paths.recovery_request, _list_names(vault, paths.REQUESTS))
     for path, content in paging.read_each(vault, request_paths, _PAGE_SIZE):
         with contextlib.suppress(FormatError, RecoveryError):  # the status report lists invalid recovery requests
             request_id = path.partition("/")[2]
             recovery_request = request_statement.verify(content, request_id)
-            if recovery_request.host == host:
-                yield key_id_of_certificate(recovery_request.requester_certificate)
+            yield recovery_request.host, key_id_of_certificate(recovery_request.requester_certificate)
 
 
 def _list_names(vault: Vault, prefix: str) -> list[str]:

@@ -30,7 +30,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     VolumeSummary,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states, volume_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
+    certificate_states,
+    unlisted_hosts,
+    volume_states,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import (
     explain_deposit,
     format_key_count,
@@ -79,6 +83,7 @@ def list_sections(status: Status) -> list[Section]:
     drill = status["drill"]
     agents = sorted(status["agents"], key=lambda row: _AGENT_STATE_ORDER.index(row["state"]))
     letters = sorted(status.get("letters", ()), key=lambda row: (not row["reason"], row["agent"]))
+    unlisted = [unlisted_hosts.format_row(row) for row in status.get("unlisted_hosts", ())]
     departed = status.get("unfinished_departures", ())
     certificates = status.get("certificates")  # an audit.json of release 1.0.0 has none
     certificate_sections = _describe_certificates(certificates) if certificates else {}
@@ -91,6 +96,7 @@ def list_sections(status: Status) -> list[Section]:
         "Written off": _format_tally(status.get("written_off", ()), "{keys}: {text}: {examples}"),
         "At risk": _format_tally(status["at_risk"], "{keys}: {text}"),
         "Without a host": _format_tally(status["without_host"], "{keys}: {examples}"),
+        "Not in inventory": [*_truncate(unlisted), unlisted_hosts.ADVICE] if unlisted else [],
         "Former agents": _format_tally(status["former_agents"], "{text} still form a quorum for {keys}"),
         "Old revisions": _truncate([_format_retirement(row) for row in status.get("retirements", ())]),
         **_describe_volumes(status.get("disks")),

@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     explanations,
     key_differences,
     next_steps,
+    unlisted_hosts,
     volume_states,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.activity import Activity, read_activity
@@ -105,6 +106,7 @@ def read_status(
         "alarms": _tally_keys((reason, survey.keys[key_id]) for key_id, reason in alarm_reasons.items()),
         "at_risk": _tally_keys(_pair_with_causes(at_risk, roster)),
         "without_host": _tally_keys((item.key.revisions[-1].host, item) for item in hostless),
+        "unlisted_hosts": unlisted_hosts.read_rows(vault, survey, hosts),
         "former_agents": _tally_keys((", ".join(item.former_quorum), item) for item in archived if item.former_quorum),
         "holds": _tally_keys(_pair_with_hold_reasons(archived)),
         "freezes": _tally_keys((item.key.freeze.reason, item) for item in archived if item.key.freeze),

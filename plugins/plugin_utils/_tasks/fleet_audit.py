@@ -63,7 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import status_data
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import status_data, unlisted_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
 
@@ -213,6 +213,8 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     outcome["responses"] = responses
     outcome["status"] = status
     outcome["notes"] += status_notes + disk_messages
+    if observed_vault:
+        outcome["notes"] += _note_unlisted_hosts(task, observed_vault, host_names, status)
     finding_actions.offer_remedies(_list_most_severe(outcome))
 
     reached = params["fail_at"] != "never" and audit_outcome.reaches_severity(outcome, params["fail_at"])
@@ -307,6 +309,18 @@ def _read_status(
     except VaultForbidden:
         return None, ["agents' proofs, requests and deposits: this credential may not read them; use the auditor's"]
     return status, []
+
+
+def _note_unlisted_hosts(
+    task: ControllerTask[protocol.Options], observed_vault: ObservedVault, hosts: frozenset[str], status: Status | None
+) -> list[str]:
+    """Name the hosts that the inventory lacks. They are no finding, which could fail the audit."""
+    if status:
+        return unlisted_hosts.format_notes(status["unlisted_hosts"])
+    try:
+        return unlisted_hosts.format_notes(unlisted_hosts.read_rows(task.vault, observed_vault.survey, hosts))
+    except VaultForbidden:
+        return ["hosts that the inventory lacks: this credential may not list them; use the auditor's"]
 
 
 def _inspect_vault(task: ControllerTask[protocol.Options], hosts: tuple[HostSurvey, ...]) -> ObservedVault:

@@ -13,7 +13,7 @@
 4. With ``record`` or ``finish``, the host is recorded as retired, so that no later run generates keys on it.
 5. With ``finish``, the host's state directory is removed, and the vault no longer expects any key on the host.
 
-Hosts that exist have a task each. One task may retire several that no longer exist.
+Hosts that exist have a task each. One task retires all that have left the inventory, and searches the vault once.
 """
 
 from __future__ import annotations
@@ -94,6 +94,20 @@ class _Plan:
     warnings: list[str] = field(default_factory=list)
 
 
+@dataclass(frozen=True)
+class _CheckedHost:
+    """A host whose retirement loses no key.
+
+    Attributes:
+        spared: The IDs of the keys that do not end with it, because they are left to a CA or to a token's other users.
+        outliving: By key ID, why a key is not removed.
+    """
+
+    retiring: ending_keys.RetiringHost
+    spared: Set[str]
+    outliving: Mapping[str, str]
+
+
 def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.ReadDeclared | None = None) -> TaskResult:
     """Retire a host: check that no key would be lost, and return the keys to remove and the certificates to revoke.
 
@@ -123,10 +137,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
         task.call(protocol.CHECK_VAULT, None, found=None)
         known_heads.require_current(task.vault, refused="changed")
 
-    plan = _Plan()
-    for host in hosts:
-        declared = read_declared(host) if read_declared and host in task.hosts else None
-        _plan_host(task, survey, search, states, host, declared or (), plan)  # 1, 2
+    plan = _plan_hosts(task, survey, search, states, hosts, read_declared)  # 1, 2
     certificates = revocations.read_certificates(task.vault, survey, plan.ending, ())
     revoked = _record_revocations(task, certificates)  # 3
     if revoked.to_revoke and read_declared:
@@ -153,28 +164,59 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
 
 def _require_known_hosts(task: ControllerTask[protocol.Options], survey: Survey, states: _States) -> None:
     """Raise OptionError if the name of any host of the run is probably mistyped."""
-    for host in sorted(set(states).difference(task.hosts)):
-        is_in_vault = bool(states[host].state or proven_keys.has_proof_or_claim(task.vault, survey.archives, host))
-        host_keys.require_known_host(host, task.hosts, is_in_vault, "host")
+    unreported = [host for host in sorted(set(states).difference(task.hosts)) if not states[host].state]
+    for host in proven_keys.select_unknown_hosts(task.vault, survey.archives, unreported):
+        host_keys.require_known_host(host, task.hosts, is_in_vault=False, option="host")
 
 
-def _plan_host(
+def _plan_hosts(
+    task: ControllerTask[protocol.Options],
+    survey: Survey,
+    search: HostSurvey,
+    states: _States,
+    hosts: Sequence[str],
+    read_declared: unseen_hosts.ReadDeclared | None,
+) -> _Plan:
+    """Check the hosts, decide which keys end with them, and record the certificates that the search has found."""
+    plan = _Plan()
+    inventory = frozenset(task.hosts)
+    checked = {}
+    for host, proven in proven_keys.find_proven(task.vault, survey.archives, hosts).items():
+        declared = read_declared(host) if read_declared and host in inventory else None
+        checked[host] = _plan_removal(task, survey, search, states, host, proven, declared or (), plan)
+
+    retiring = [item.retiring for item in checked.values()]
+    for host, keys in ending_keys.classify(task.vault, survey, retiring, inventory, states.keys()).items():
+        ending = keys.ending - checked[host].spared
+        plan.ending.update(ending)
+        plan.outliving.update(keys.outliving)
+        plan.outliving.update(checked[host].outliving)
+        evidence = KeyEvidence(task.vault, ending, survey.archives)
+        for locations in holders.find_proven_locations(evidence, host).values():
+            plan.locations += locations
+        plan.warnings += host_keys.warn_if_no_keys_known(task.vault, host, {*ending, *keys.outliving})
+    key_notes.add_certificates(task.vault, host_keys.list_certificates(search, plan.ending))
+    return plan
+
+
+def _plan_removal(
     task: ControllerTask[protocol.Options],
     survey: Survey,
     search: HostSurvey,
     states: _States,
     host: str,
+    proven: frozenset[str],
     declared: Sequence[Declaration],
     plan: _Plan,
-) -> None:
-    """Check that a host's retirement loses no key, record the certificates found there, and add it to the plan.
+) -> _CheckedHost:
+    """Check that a host's retirement loses no key, and add to the plan what is removed and what stays.
 
     Args:
+        proven: The IDs of the keys whose possession it has proven.
         declared: The host's items, if they are known.
     """
     kept = retiring_keys.list_items_that_keep(declared)
     params = task.params
-    proven = proven_keys.list_proven(task.vault, survey.archives, host)
     selection = retiring_keys.select(search, proven, params["expendable"])
     selection.staying += [item.key.path for item in selection.to_remove if item.is_kept_predecessor(kept)]
     keys_to_remove = [item for item in selection.to_remove if not item.is_kept_predecessor(kept)]
@@ -200,32 +242,20 @@ def _plan_host(
             task.vault, params["recovery_groups"], keys_to_remove, selection.obstacles, blocking
         )
 
-    others = set(task.hosts) - {host}
-    is_searched = params["found"] is not None
-    retiring = ending_keys.RetiringHost(
-        host, proven, present, others, states.keys() - {host}, on_shared_hsms, is_searched
-    )
-    keys = ending_keys.classify(task.vault, survey, retiring)
-    left_to_sharers = {obstacle.key_id for path, obstacle in shared.items() if declarations.select_own(path)}
-    keys = replace(keys, ending=keys.ending - ca_ids - left_to_sharers)
-    key_notes.add_certificates(task.vault, host_keys.list_certificates(search, keys.ending))
-
     plan.keys_to_remove += keys_to_remove
     plan.shared.update(shared)
     plan.staying += selection.staying
     plan.omissions += selection.omissions
-    plan.ending.update(keys.ending)
-    plan.outliving.update(keys.outliving)
-    plan.outliving.update(dict.fromkeys(ca_ids, retiring_cas.OUTLIVING))
     plan.ca_keys += [retiring_cas.explain_kept(item) for item in cas.kept if item.key.path not in shared]
-    plan.outliving.update({obstacle.key_id: obstacle.explain_certificates() for obstacle in shared.values()})
-    ending = KeyEvidence(task.vault, keys.ending, survey.archives)
-    for proven_locations in holders.find_proven_locations(ending, host).values():
-        plan.locations += proven_locations
     plan.unrecoverable += unrecoverable
     plan.volumes += retiring_keys.describe_volumes(survey, host)
     plan.warnings += retiring_keys.warn_of_banned_keys(task.vault, search, set(selection.staying))
-    plan.warnings += host_keys.warn_if_no_keys_known(task.vault, host, {*keys.ending, *keys.outliving})
+
+    retiring = ending_keys.RetiringHost(host, proven, present, on_shared_hsms, is_searched=params["found"] is not None)
+    left_to_sharers = {obstacle.key_id for path, obstacle in shared.items() if declarations.select_own(path)}
+    outliving = dict.fromkeys(ca_ids, retiring_cas.OUTLIVING)
+    outliving.update({obstacle.key_id: obstacle.explain_certificates() for obstacle in shared.values()})
+    return _CheckedHost(retiring, ca_ids | left_to_sharers, outliving)
 
 
 def _find_shared_successors(

@@ -73,3 +73,12 @@ def test_a_request_against_the_policy_keeps_its_letters_and_is_carried_out(load:
     old.approve(old.facts["request_id"], "mail1")
     old.scene.recover(host, old.facts["request_id"], old.facts["key_id"], "mail.key")
     assert outside.key_id(host.folder / "mail.key") == old.facts["key_id"]
+
+
+def test_a_recorded_web_server_is_listed_once_the_inventory_lacks_it(load: Load) -> None:
+    old = load("rollback")
+    old.facts["hosts"]["web9"] = old.facts["hosts"].pop("web1")
+    path = old.directory / "status.json"
+    old.play("status", keyops_status_file=str(path))
+    (row,) = json.loads(path.read_text())["unlisted_hosts"]
+    assert (row["host"], row["archived_key_count"]) == ("web1", 0)

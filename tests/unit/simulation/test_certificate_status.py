@@ -186,6 +186,26 @@ def test_a_retired_host_is_neither_overdue_nor_missing(simulation):
     assert summary["unrecorded_hosts"] == ["host3"]
 
 
+def read_unlisted(simulation):
+    return {row["host"]: row for row in drill.read_status_file(simulation.world)["unlisted_hosts"]}
+
+
+def test_hosts_that_left_are_listed_until_they_are_retired_or_their_certificates_expire(simulation):
+    world = simulation.world
+    _staying, retired, expiring, archiving = (provision(simulation, name) for name in ("api", "api", "api", "backup"))
+    for host in (retired, expiring, archiving):
+        world.hosts.remove(host)
+    rows = read_unlisted(simulation)
+    assert rows.keys() == {retired.name, expiring.name, archiving.name}
+    assert (rows[retired.name]["certificate_count"], rows[retired.name]["archived_key_count"]) == (1, 0)
+
+    variables = {"keyops_host": retired.name, "keyops_host_is_gone": True, "keyops_reason": "scaled in"}
+    assert simulation.run(Run("retire_host", variables)).succeeded
+    assert read_unlisted(simulation).keys() == {expiring.name, archiving.name}
+    world.clock.advance(days=400)
+    assert read_unlisted(simulation).keys() == {archiving.name}
+
+
 def test_a_refused_uri_is_not_recorded(simulation):
     host = provision(simulation, "api")
     host.items["api"]["key"] = "pkcs11:token=a;object=b?module-path=/none.so&pin-value=swordfish"

@@ -298,6 +298,24 @@ def test_retiring_one_more_host_reads_no_more_variables_in_a_larger_fleet(tmp_pa
     assert large.reads.total() <= 2 * small.reads.total()
 
 
+@pytest.mark.system
+def test_retiring_hosts_that_left_the_inventory_has_linear_cost(tmp_path: Path) -> None:
+    costs = []
+    for size in (2, 6):
+        fleet = create_fleet(tmp_path, size)
+        for host in fleet.names:
+            fleet.shared["keyops_issuer"] = fleet.add_key(host, "web", "signature")["issuer"]
+        provide(fleet, fleet.names)
+        for host in fleet.names:
+            del fleet.hosts[host]
+        variables = {"keyops_host": fleet.names, "keyops_host_is_gone": True, "keyops_reason": "a test"}
+        costs.append(measure(fleet, Run("retire_host", variables)))
+        with SqliteVault(str(fleet.vault_path)) as vault:
+            assert len(key_notes.read_revoked_certificates(vault)) == 2 * size
+    small, large = costs
+    assert large.vault <= 3 * small.vault
+
+
 @pytest.mark.full(except_first=1)
 @pytest.mark.system
 @pytest.mark.parametrize("scenario", [status, audit])

@@ -59,7 +59,11 @@ class Replacement:
 
 def _build_object_name(key_id: str, host: str) -> str:
     """Return the vault object name for a key on a host: prefixes of the key ID and of the host name's digest."""
-    return key_id[:_KEY_DIGITS] + notes.hash_host(host)[:_HOST_DIGITS]
+    return key_id[:_KEY_DIGITS] + _hash_host(host)
+
+
+def _hash_host(host: str) -> str:
+    return notes.hash_host(host)[:_HOST_DIGITS]
 
 
 def _find_paths(vault: Vault, prefix: str, key_ids: Iterable[str], host: str | None) -> Iterator[str]:
@@ -70,7 +74,7 @@ def _find_paths(vault: Vault, prefix: str, key_ids: Iterable[str], host: str | N
             yield from _find_paths_of_key(vault, prefix, key_part)
         return
 
-    host_part = notes.hash_host(host)[:_HOST_DIGITS] if host else None
+    host_part = _hash_host(host) if host else None
     for path in paging.walk_paths(vault, prefix):
         name = path.removeprefix(prefix)
         if name[:_KEY_DIGITS] in key_parts or name[_KEY_DIGITS : _KEY_DIGITS + _HOST_DIGITS] == host_part:
@@ -151,6 +155,44 @@ def read_certificates(vault: Vault, key_ids: Collection[str], host: str | None =
         if certificate.key_id in key_ids or certificate.host == host:
             certificates.append(certificate)
     return certificates
+
+
+class CertificateIndex:
+    """One listing of the stored certificates, which answers for any number of hosts."""
+
+    def __init__(self, vault: Vault) -> None:
+        """List the certificates, and read none."""
+        self._vault = vault
+        self._key_parts: set[str] = set()
+        self._paths_by_host_part: dict[str, list[str]] = {}
+        for path in paging.walk_paths(vault, paths.KNOWN_CERTIFICATES):
+            name = path.removeprefix(paths.KNOWN_CERTIFICATES)
+            self._key_parts.add(name[:_KEY_DIGITS])
+            self._paths_by_host_part.setdefault(name[_KEY_DIGITS : _KEY_DIGITS + _HOST_DIGITS], []).append(path)
+
+    def has_key(self, key_id: str) -> bool:
+        """Return whether any certificate of a key is stored."""
+        return key_id[:_KEY_DIGITS] in self._key_parts
+
+    def read(self, hosts: Iterable[str]) -> dict[str, list[KnownCertificate]]:
+        """Return the certificates that were ever observed on each host."""
+        certificates: dict[str, list[KnownCertificate]] = {host: [] for host in hosts}
+        note_paths = [path for host in certificates for path in self._paths_by_host_part.get(_hash_host(host), ())]
+        for certificate in _read_certificate_notes(self._vault, note_paths):
+            if certificate.host in certificates:
+                certificates[certificate.host].append(certificate)
+        return certificates
+
+    def find_other_hosts(self, hosts: Iterable[str]) -> set[str]:
+        """Return the names of all other hosts that have had a certificate. One intact note of each is read."""
+        other_parts = self._paths_by_host_part.keys() - map(_hash_host, hosts)
+        unread = {part: list(self._paths_by_host_part[part]) for part in other_parts}
+        names = set()
+        while note_paths := [remaining.pop() for remaining in unread.values() if remaining]:
+            for certificate in _read_certificate_notes(self._vault, note_paths):
+                if unread.pop(_hash_host(certificate.host), None) is not None:
+                    names.add(certificate.host)
+        return names
 
 
 def iterate_certificates(vault: Vault) -> Iterator[KnownCertificate]:

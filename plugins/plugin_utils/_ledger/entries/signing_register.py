@@ -101,6 +101,11 @@ def find_registered(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
     return frozenset(_get_key_id(path) for path in existing_paths)
 
 
+def list_ids(vault: Vault) -> list[str]:
+    """Return the key IDs of all entries, whether or not they are valid."""
+    return [_get_key_id(path) for path in paging.walk_paths(vault, paths.SIGNING) if path.count("/") == 1]
+
+
 def list_covering_ids(key_id: str, public_key: bytes) -> tuple[str, ...]:
     """Return the IDs under which an entry forbids archiving a key: its own, and those of its Ed25519 originals."""
     return (key_id, *curve25519.list_original_ids(public_key))
@@ -152,12 +157,13 @@ def read_public_keys(vault: Vault, key_ids: Iterable[str]) -> list[bytes]:
     return public_keys
 
 
-def find_proven_by(vault: Vault, key_ids: Iterable[str], host: str) -> set[str]:
-    """Return the given key IDs that a host has registered with a valid proof. Other hosts' proofs are not verified."""
-    proven = set()
+def find_proven_by(vault: Vault, key_ids: Iterable[str], hosts: Iterable[str]) -> dict[str, set[str]]:
+    """Return the given key IDs that each host has registered with a valid proof. No other proof is verified."""
+    proven: dict[str, set[str]] = {host: set() for host in hosts}
     for key_id, content in _read_entries(vault, key_ids).items():
-        if _read_claim(content, "host") == host and _has_valid_proof(key_id, content):
-            proven.add(key_id)
+        host = _read_claim(content, "host")
+        if host in proven and _has_valid_proof(key_id, content):
+            proven[host].add(key_id)
     return proven
 
 
