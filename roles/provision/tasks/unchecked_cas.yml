@@ -28,8 +28,6 @@
           {%- for found in __keyops_ca_files.results if not found.stat.exists | default(false) -%}
           {%- set ca = found['__keyops_unchecked_ca'] -%}
           No certificate for {{ ca.needed_by | join(', ') }}: the CA on {{ ca.host }} cannot sign:
-          {{ '' if ca.host in groups['all'] + ['localhost', '127.0.0.1'] else
-             ca.host ~ ' is not a host of the inventory; check its name, and if this job is a slice, run it without slicing. ' -}}
           {{ found.msg | default('the CA certificate ' ~ ca.certificate ~ ' does not exist: ' ~ ca.obstacle) }}{{ '' if loop.last else '. ' }}{%- endfor -%}
   register: __keyops_missing_cas
   when: false in __keyops_ca_files.results | map(attribute='stat.exists', default=false) | list
