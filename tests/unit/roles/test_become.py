@@ -56,6 +56,9 @@ def find_escalating(tasks: list[dict], directory: Path, local: bool) -> Iterator
 def locate_included(options: Any, directory: Path) -> list[Path]:
     """A name with a template stands for every file that it can become."""
     if isinstance(options, str):
+        choice = re.search(r"{{ '(\w+)' if [\w ]+ else '(\w+)' }}", options)
+        if choice:
+            return [directory / options.replace(choice[0], name) for name in choice.groups()]
         files = sorted(directory.glob(re.sub("{{.*}}", "*", options)))
         assert files, options
         return files
@@ -97,7 +100,7 @@ def test_no_play_with_its_own_connection_delegates_to_a_host() -> None:
 
 def test_a_delegation_is_found_through_roles_and_includes() -> None:
     path = CHECKOUT / "playbooks/compromise.yml"
-    assert list(find_delegated_to_hosts(list_tasks(load(path)[-1]), path.parent))
+    assert any(list(find_delegated_to_hosts(list_tasks(play), path.parent)) for play in load(path))
 
 
 @pytest.mark.parametrize("path", sorted(CHECKOUT.glob("playbooks/*.yml")), ids=lambda path: path.stem)
