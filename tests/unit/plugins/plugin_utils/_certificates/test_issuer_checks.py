@@ -283,7 +283,7 @@ def test_one_of_many_workers_signs(ca: CaFiles, monkeypatch: pytest.MonkeyPatch)
     shift_clock(monkeypatch, 11)
     with multiprocessing.get_context("fork").Pool(6) as pool:
         paths = pool.starmap(renew_crl, [(issuer, "/", False)] * 6)
-    assert paths.count(None) == 5
+    assert paths.count([]) == 5
 
 
 def test_which_cas_need_a_task(ca: CaFiles) -> None:
