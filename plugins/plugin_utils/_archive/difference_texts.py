@@ -48,7 +48,10 @@ def explain(
         return Explanation(detail, advice, format_command(inventory, "rotate"))
     if not revisions and not difference.is_noted:
         provision = offer("Restore the key, or have provision generate a new one", "run", playbook="provision")
-        advice = f"If someone else may have the key, report it as stolen. {provision} (for a CA, set lost: replace)"
+        advice = (
+            f"If someone else may have the key, report it as stolen. {provision} "
+            "(for a CA or a shared HSM, only with lost: replace)"
+        )
         detail = f"{key} was in service and is now missing from the host"
         return Explanation(detail, advice, format_command(inventory, "provision"))
 

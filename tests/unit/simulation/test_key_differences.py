@@ -84,6 +84,17 @@ def test_key_that_a_backup_has_displaced_is_lost(simulation):
         assert status(simulation) == [("displaced", lost.key_id)]
 
 
+@pytest.mark.full
+def test_two_live_hosts_may_have_their_own_keys_for_one_owner_and_path(simulation):
+    host, item, _key = provision(simulation, "backup")
+    simulation.world.add_host().name = host.name
+    host.install()
+    host.name += "r"
+    assert "not in the inventory" not in succeed(simulation, "provision").screen
+    assert simulation.state.find_key(item["key"])
+    assert status(simulation) == []
+
+
 def replace_host(simulation):
     host, item, key = provision(simulation, "backup")
     former_name = host.name

@@ -142,7 +142,7 @@ def rename_host(simulation: Simulation, choices: Choices) -> None:
 
 
 @step("hosts", weight=0.5)
-def replace_host(simulation: Simulation, choices: Choices) -> None:
+def replace_under_new_name(simulation: Simulation, choices: Choices) -> None:
     """Replace a host that has only key files with an empty one that has the same items and a new name."""
     candidates = [host for host in simulation.world.hosts if not host.is_out_of_service and not host.token]
     host = choices.one("host", candidates[1:])
