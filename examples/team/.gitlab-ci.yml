@@ -19,3 +19,14 @@ keys:
     when: always
     access: developer
     paths: [keyops-audit/report.html]
+
+# This job needs none of the variables.
+validate:
+  image: python:3.12
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+  script:
+    - chmod -R go-w .  # Ansible ignores ansible.cfg in a directory that all users can write
+    - python3 -m pip install -r requirements.txt
+    - ansible-galaxy collection install --force -r requirements.yml
+    - ansible-playbook keyops.lifecycle.validate -e person=alice  # with a person, a card's keys are checked too

@@ -62,6 +62,9 @@ class ActionModule(LifecycleAction):
             return {"changed": False, "results": []}
         if repeated_failures.REQUEST in self._variables:
             return repeated_failures.join(evaluate(self._templar, self._variables, repeated_failures.REQUEST) or [])
+        if self._variables.get(inventory_check.VALIDATES):
+            written = ((name, read_host_variables(name, self._variables)) for name in task.hosts)
+            return inventory_check.validate(written, self._templar, self._variables)
         if self._variables.get(host_samples.REQUEST):
             if task.params["only_if_strict"]:
                 self._refuse_mistakes_if_strict(task)

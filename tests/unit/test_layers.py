@@ -103,6 +103,7 @@ SUBJECTS = [
     "_report",
     "_letters",
     "_incidents",
+    "_validation",
     "_tasks",
 ]
 MODULES = {path.stem for path in (PLUGINS / "modules").glob("*.py")}

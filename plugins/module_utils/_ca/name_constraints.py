@@ -8,6 +8,7 @@ If a name is ambiguous, the more restrictive interpretation applies.
 
 from __future__ import annotations
 
+import ipaddress
 import re
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -22,6 +23,21 @@ except ImportError as error:
     record_missing_library(error)
 
 _HOST = re.compile(r"(?:\*\.)?[A-Za-z0-9_-]+(?:\.[A-Za-z0-9_-]+)+")
+
+
+def build(permitted: Sequence[tuple[str, str]], excluded: Sequence[tuple[str, str]]) -> x509.NameConstraints:
+    """Return the constraints for the result of ``ca_limits.list_subtrees``."""
+    return x509.NameConstraints(
+        [_build_name(*name) for name in permitted] or None, [_build_name(*name) for name in excluded] or None
+    )
+
+
+def _build_name(kind: str, value: str) -> x509.GeneralName:
+    if kind == "ip":
+        return x509.IPAddress(ipaddress.ip_network(value))
+    if kind == "email":
+        return x509.RFC822Name(value)
+    return x509.DNSName(value) if kind == "dns" else x509.UniformResourceIdentifier(value)
 
 
 def list_constrained_names(subject: x509.Name, alt_names: Sequence[x509.GeneralName]) -> list[tuple[type, Any]]:

@@ -65,7 +65,7 @@ def read_key_specs(items: Sequence[KeyItem], stores: Mapping[StoreKind, Generati
         kind = KeyLocation.of_item(item).kind
         try:
             location = stores[kind].identify_location(item["key"])
-            spec = stores[kind].complete_spec(_read_key_spec(item, kind), item)
+            spec = stores[kind].complete_spec(read_key_spec(item, kind), item)
         except KeyopsError as error:
             raise type(error)(f"keys[{index}].{error}") from error
 
@@ -77,7 +77,7 @@ def read_key_specs(items: Sequence[KeyItem], stores: Mapping[StoreKind, Generati
     return specs
 
 
-def _read_key_spec(item: KeyItem, kind: StoreKind) -> KeySpec:
+def read_key_spec(item: KeyItem, kind: StoreKind) -> KeySpec:
     """Validate the options of an item that all stores have in common, and return the key's desired state."""
     if item["state"] == "present":
         if item["usage"] is None:

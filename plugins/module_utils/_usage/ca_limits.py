@@ -56,6 +56,20 @@ def read_name_constraints(options: LimitOptions) -> Extension | None:
     return Extension(NAME_CONSTRAINTS, der.write(der.SEQUENCE, *members).hex(), critical=True)
 
 
+def list_subtrees(options: LimitOptions) -> tuple[list[tuple[str, str]], list[tuple[str, str]]]:
+    """Return the permitted and the excluded names, each with its type and in its normal form. Raise OptionError."""
+    read_name_constraints(options)
+    option = options.get("name_constraints")
+    if option is None:
+        return [], []
+    return list(map(_normalize, option.get("permitted") or ())), list(map(_normalize, option.get("excluded") or ()))
+
+
+def _normalize(text: str) -> tuple[str, str]:
+    kind, value = _classify(text.strip())
+    return kind, value if kind == "ip" else _encode_name(kind, value).decode("ascii")
+
+
 def _encode_subtree(text: str) -> bytes:
     kind, value = _classify(text)
     try:

@@ -316,6 +316,17 @@ def _get_warning_text(warning: Any) -> str:
     return str(event.msg if event else warning)
 
 
+@dataclasses.dataclass(frozen=True, repr=False)
+class FixedHostVariables:
+    """A replacement for ``hostvars``, with which the functions of this file read the given values."""
+
+    by_host: Mapping[str, Mapping[str, object]]
+
+    def raw_get(self, host: str) -> Mapping[str, object]:
+        """Return a host's variables."""
+        return self.by_host.get(host, {})
+
+
 def iterate_host_variables(
     hosts: Iterable[str], task_vars: Mapping[str, Any]
 ) -> Iterator[tuple[str, dict[str, Any], set[str]]]:

@@ -140,7 +140,7 @@ def _add_other_mistakes(message: str, keys: Sequence[Declaration]) -> str:
     found = []
     for item in keys:
         try:
-            _check_option_names(item.written)
+            check_option_names(item.written)
             _check_values(item)
         except OptionError as error:
             found.append(str(error))
@@ -163,7 +163,7 @@ def _select_items(
             those that name services or files.
     """
     for item in keys:
-        _check_option_names(item.written)
+        check_option_names(item.written)
     if module == "key_services" and not notifies:
         keys = [item for item in keys if _SERVICE_OPTIONS.intersection(item.written)]
 
@@ -178,7 +178,7 @@ def _select_items(
     return selected
 
 
-def _check_option_names(item: Mapping[str, Any]) -> None:
+def check_option_names(item: Mapping[str, Any]) -> None:
     """Raise OptionError if an item lacks ``key``, or if it or its ``request`` or ``verify`` has an unknown option."""
     request = item.get("request", {})
     if not isinstance(request, Mapping):
@@ -347,7 +347,9 @@ def _derive_generation_options(item: Declaration) -> ModuleItem:
     # The CSR of a key that may be destroyed is evidence of its usage.
     may_destroy = item.is_absent or item.options.get("regenerate", "fail") not in ("never", "fail")
     if may_destroy and request.get("path"):
-        options["certificates"] = [*item.options.get("certificates", ()), request["path"]]
+        given: object = item.options.get("certificates") or []
+        certificates = given if isinstance(given, (list, tuple)) else [given]
+        options["certificates"] = [*certificates, request["path"]]
 
     # Such a store decides at generation whether a nonsigning key can be archived, and signs the key's CSR only then.
     if item.location.capabilities.enforces_key_attributes and item.usage in NONSIGNING:

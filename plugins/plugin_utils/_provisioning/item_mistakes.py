@@ -44,7 +44,7 @@ def find(items: ItemsByModule, policy: object) -> dict[str, ErrorRow]:
         if item["request"] is not None and not messages[item["key"]]:
             messages[item["key"]] += _run_checks(partial(_check_stored_csr, item))
     for item in items.get("key_certificate", ()):
-        messages[item["key"]] += _run_checks(partial(_check_absolute, "certificate", item["certificate"]))
+        messages[item["key"]] += _run_checks(partial(check_absolute, "certificate", item["certificate"]))
     for item in items.get("key_services", ()):
         messages[item["key"]] += _run_checks(*_list_service_checks(item))
 
@@ -140,7 +140,7 @@ def _check_stored_csr(item: private_key.KeyItem) -> None:
 
 def _check_csr_file(item: csr.KeyItem) -> None:
     """Raise OptionError if the path or the mode of a CSR is invalid."""
-    _check_absolute("path", item["path"])
+    check_absolute("path", item["path"])
     if item["path"] == item["key"]:
         raise own_files.explain_key_file("path", item["path"])
     if item["mode"] is not None:
@@ -154,14 +154,14 @@ def _list_service_checks(item: key_services.KeyItem) -> Iterator[_Check]:
     """Yield the checks for an item of key_services."""
     copies = {"leaf": item["leaf"], "chain": item["chain"], "fullchain": item["fullchain"]}
     for option, path in copies.items():
-        yield partial(_check_absolute, option, path)
-    yield partial(_check_absolute, "ca_file", item["ca_file"])
-    yield partial(_check_absolute, "crl_file", item["crl_file"])
+        yield partial(check_absolute, option, path)
+    yield partial(check_absolute, "ca_file", item["ca_file"])
+    yield partial(check_absolute, "crl_file", item["crl_file"])
     if item["verify"] is not None:
         yield partial(verify_option.check, item["verify"], bool(item["certificate"]))
 
 
-def _check_absolute(option: str, path: str | None) -> None:
+def check_absolute(option: str, path: str | None) -> None:
     """Raise OptionError for a relative path. Only the host can expand a leading ``~`` or ``$``."""
     if path and not path.startswith(("/", "~", "$")):
         raise OptionError(f"{option}: {path!r} is not an absolute path")

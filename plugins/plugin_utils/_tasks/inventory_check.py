@@ -28,6 +28,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.wrapper_variables import VarsFile
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
 
+#: The playbook validate sets this variable on its task.
+VALIDATES = "__keyops_validates"
+_NEVER_VALIDATED = (
+    "all hosts: secrets, keyops_tokens, keyops_exports, and the state of hosts, tokens, the vault and the CAs. "
+    "Use provision --check where those are available"
+)
+_UNARCHIVED_ADVICE = (
+    "If such a key is lost, so is all data encrypted to it. Set keyops_vault and keyops_recovery_groups for the host, "
+    "or set archive: false on the key."
+)
 #: The maximum number of hosts or keys in one message.
 _MAX_LISTED_NAMES = 3
 _OWNER = "keyops_key_owner"
@@ -99,6 +109,37 @@ def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
         messages.append(_report_cut_value(hosts))
     rows = [asdict(mistake) for mistake in unknown + unarchived]
     return {"changed": False, "results": rows, "warnings": messages}
+
+
+def validate(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, variables: Mapping[str, Any]) -> TaskResult:
+    """Return the mistakes in all hosts' unevaluated variables, and what could not be checked without secrets."""
+    # Not at the top: every playbook loads this file, and only one needs the policy, the issuers and X.509 here.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import ca_checks, findings, host_checks
+
+    checks = host_checks.HostChecks(templar, variables)
+    checked = []
+    for name, written in hosts:
+        host = checks.check(name, written)
+        checked.append(host)
+        values = {**host.values, "keyops_keys": [item.written for item in host.declarations]}
+        messages = host.findings.mistakes if typed.is_true(values["keyops_strict"]) else host.findings.warnings
+        messages += map(variable_names.describe_unknown, variable_names.find_unknown(written, written))
+        for key in _find_unarchived(Host(name, values, values.get)):
+            messages.append(f"Not archived: {key}. {_UNARCHIVED_ADVICE}")
+    if not any(host.values["keyops_keys"] is not None or host.values["keyops_disks"] for host in checked):
+        raise InventoryMistake("No host has keyops_keys or keyops_disks. Check their spelling, and the option -i.")
+
+    cas = ca_checks.CaChecks(templar, checked, str(variables.get("playbook_dir", "")))
+    for host in checked:
+        cas.check(host)
+    unchecked = findings.format_lines({host.name: host.findings.unchecked for host in checked})
+    return {
+        "changed": False,
+        "results": [],
+        "mistakes": findings.format_lines({host.name: host.findings.mistakes for host in checked}),
+        "warnings": findings.format_lines({host.name: host.findings.warnings for host in checked}),
+        "unchecked": [*unchecked, _NEVER_VALIDATED],
+    }
 
 
 def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: bool = False) -> list[str]:
@@ -254,10 +295,7 @@ def _report_unarchived(mistakes: list[Mistake]) -> str:
     keys = []
     for mistake in mistakes:
         keys += [f"{host}:{mistake.name}" for host in mistake.hosts]
-    return (
-        f"Not archived: {_join_first_names(keys)}. If such a key is lost, so is all data encrypted to it. Set "
-        "keyops_vault and keyops_recovery_groups for the host, or set archive: false on the key."
-    )
+    return f"Not archived: {_join_first_names(keys)}. {_UNARCHIVED_ADVICE}"
 
 
 def _join_first_names(names: list[str]) -> str:

@@ -77,6 +77,7 @@ TABLE = {
     "rotate": HOSTS_WITH_WORK,
     "status": CONTROLLER,
     "take_over": CONTROLLER,
+    "validate": CONTROLLER,
     "vault": CONTROLLER,
     "verify_deposit": CONTROLLER,
     "verify_log": CONTROLLER,

@@ -78,12 +78,18 @@ class AuthorityIssuer(Issuer):
             return ""
 
     def check(self, context: CheckContext) -> None:
+        self._check(context, self._is_at_hand)
+
+    def check_settings(self, context: CheckContext) -> None:
+        self._check(context, reads_files=False)
+
+    def _check(self, context: CheckContext, reads_files: bool) -> None:
         local_settings = issuer_settings.select(self.settings, _SIGNING_OPTIONS)
         params, _warnings = issuer_settings.read_ca_options(local_settings, context.playbook_dir)
         obstacle = context.ca_obstacles.get(str(self.settings["certificate"]))
         if obstacle and "host" not in self.settings:
             raise FileMissing(f"the CA certificate {params['certificate']} does not exist: {obstacle}")
-        ca = authority_checks.check_ca(params, self._is_at_hand, context.decrypt)
+        ca = authority_checks.check_ca(params, reads_files, context.decrypt)
         if context.usage and context.policy is not None:
             authority_checks.check_validity_limit(params["days"], ca, context.usage, context.policy, self.kind)
 

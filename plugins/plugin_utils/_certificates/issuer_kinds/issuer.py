@@ -191,6 +191,11 @@ class Issuer(ABC):
         if missing:
             raise OptionError(f"{prefix}: {missing[0]} is missing; {expected}")
 
+    def check_settings(self, context: CheckContext) -> None:
+        """Run the part of ``check`` that needs no file or secret. ``validate`` has passed."""
+        if self.options:
+            issuer_settings.read_options(self.options, dict(self.settings))
+
     def check_subject_key(self, key: SubjectKey) -> None:
         """Raise a KeyopsError if it is known that such a key will not get a certificate from this issuer."""
         problem = self.explain_unsupported_key(key)

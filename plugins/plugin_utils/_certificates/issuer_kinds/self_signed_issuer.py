@@ -58,6 +58,9 @@ class SelfSignedIssuer(Issuer):
         if context.usage and context.policy is not None:
             authority_checks.check_validity_limit(days, None, context.usage, context.policy, self.kind)
 
+    def check_settings(self, context: CheckContext) -> None:
+        self.check(context)
+
     def issue(self, orders: Sequence[Order], context: IssuerContext) -> TaskResult:
         requests = []
         for order in orders:

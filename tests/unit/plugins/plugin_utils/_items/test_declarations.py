@@ -34,7 +34,8 @@ def test_rules_receive_declarations_and_create_none():
     creating = re.compile(r"\b(Declaration\(|map\(Declaration|(declarations|declared_keys)\.read(_leniently)?\()")
     files = [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if creating.search(path.read_text())]
     rules = {path.name for path in files if path.parent.name not in ("_items", "_ansible", "_tasks")}
-    assert rules == {"declared_keys.py", "rotation_items.py"}  # on behalf of plugins; for a successor
+    # On behalf of plugins; for a successor; for the items that validate evaluates itself.
+    assert rules == {"declared_keys.py", "rotation_items.py", "item_checks.py"}
 
 
 def test_a_declaration_is_frozen():

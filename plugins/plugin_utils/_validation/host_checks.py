@@ -1,0 +1,217 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Check the evaluated variables of each host. A value that many hosts share is checked once."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, TypeVar, cast
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import own_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, hsm_sharers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement, policy_loading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import item_checks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.findings import Findings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.public_values import (
+    PublicValues,
+    find_gaps,
+    has_gaps,
+    is_gap,
+)
+
+#: These variables have only public data, so their templates may read files.
+_PUBLIC_VARIABLES = ("keyops_policy", "keyops_recovery_groups", "keyops_trusted_roots", "keyops_crls")
+_FILE_LOOKUPS = ("file", "ansible.builtin.file", "keyops.lifecycle.agents")
+_OTHER_VARIABLES = (
+    "keyops_keys",
+    "keyops_disks",
+    "keyops_issuer",
+    "keyops_vault",
+    "keyops_minimum_threshold",
+    "keyops_strict",
+)
+
+_Result = TypeVar("_Result")
+
+
+@dataclass(repr=False)
+class CheckedHost:
+    """A host after its own checks.
+
+    Attributes:
+        values: Its evaluated variables, which may have gaps.
+        declarations: The items of ``keyops_keys`` that could be read.
+        items: Their valid options, by module.
+    """
+
+    name: str
+    values: dict[str, Any]
+    findings: Findings = field(default_factory=Findings)
+    declarations: list[Declaration] = field(default_factory=list)
+    items: dict[str, list[Any]] = field(default_factory=lambda: defaultdict(list))
+
+
+class HostChecks:
+    """The checks that need only one host's variables."""
+
+    def __init__(self, templar: Any, task_variables: Mapping[str, Any]) -> None:
+        """Prepare to check the inventory of the task that has these variables."""
+        self._templar = templar
+        self._with_files = PublicValues(templar, task_variables, _FILE_LOOKUPS)
+        self._without_lookups = PublicValues(templar, task_variables)
+        self._playbook_dir = str(task_variables.get("playbook_dir", ""))
+        self._results: dict[tuple[object, str], Any] = {}
+
+    def check(self, name: str, variables: Mapping[str, Any]) -> CheckedHost:
+        """Evaluate and check a host's variables."""
+        values = {variable: self._with_files.read(variables, variable) for variable in _PUBLIC_VARIABLES}
+        values |= {variable: self._without_lookups.read(variables, variable) for variable in _OTHER_VARIABLES}
+        host = CheckedHost(name, values)
+        incomplete = _report_gaps(host)
+        known = {variable: None if variable in incomplete else value for variable, value in values.items()}
+
+        policy = known["keyops_policy"] or None
+        policy_findings = self._run_once(_check_policy, policy)
+        host.findings.extend(policy_findings)
+        if policy_findings.mistakes:
+            policy = None
+        if values["keyops_policy"] in (None, "") and "from_yaml" in str(variables.get("keyops_policy")):
+            host.findings.mistakes.append("keyops_policy: the policy file is empty; restore it")
+
+        self._check_items(host, policy)
+        _check_paths(host)
+        _check_archiving(host, policy)
+        usages = sorted({str(item.usage) for item in host.declarations if item.is_archived})
+        groups = known["keyops_recovery_groups"]
+        if groups and "keyops_minimum_threshold" not in incomplete:
+            host.findings.extend(
+                self._run_once(_check_groups, groups, known["keyops_minimum_threshold"], policy, usages)
+            )
+        host.findings.extend(self._run_once(self._check_vault, known["keyops_vault"]))
+        host.findings.extend(self._run_once(_check_disks, known["keyops_disks"]))
+        return host
+
+    def _run_once(self, check: Callable[..., _Result], *arguments: object) -> _Result:
+        identity = (check, repr(arguments))
+        if identity not in self._results:
+            self._results[identity] = check(*arguments)
+        return cast(_Result, self._results[identity])
+
+    def _check_items(self, host: CheckedHost, policy: object) -> None:
+        keys = host.values["keyops_keys"]
+        if keys is None or is_gap(keys):
+            return
+        if isinstance(keys, list):
+            keys = [item for item in keys if not is_gap(item)]
+        with host.findings.collect("keyops_keys"):
+            declarations.require_list(keys)
+            for item in keys:
+                checked = self._run_once(
+                    item_checks.check, item, host.values["keyops_issuer"], policy, self._playbook_dir
+                )
+                host.findings.extend(checked.findings)
+                if checked.declaration:
+                    host.declarations.append(checked.declaration)
+                for module, items in checked.items.items():
+                    host.items[module] += items
+
+    def _check_vault(self, vault: object) -> Findings:
+        findings = Findings()
+        if not vault:
+            return findings
+        scope = VariableScope(self._templar, {duty_logins.VARIABLE: vault})
+        logins = vault.get("logins") if isinstance(vault, Mapping) else None
+        duties = [duty for duty in duty_logins.EVERYDAY_DUTIES if isinstance(logins, Mapping) and duty in logins]
+        for duty in duties or ["archiver"]:
+            with findings.collect(duty_logins.VARIABLE):
+                validation.read(_options.VAULT, {"vault": duty_logins.select(scope, duty)})
+        return findings
+
+
+def _report_gaps(host: CheckedHost) -> set[str]:
+    """Report what could not be evaluated, and return the names of those variables."""
+    # A play or -e may define what the inventory leaves undefined.
+    is_provisioned = host.name != "localhost" and (host.values["keyops_keys"] or host.values["keyops_disks"])
+    is_strict = is_provisioned and typed.is_true(host.values["keyops_strict"])
+    refused = ("invalid", "undefined") if is_strict else ("invalid",)
+    incomplete = set()
+    for variable, value in host.values.items():
+        for gap in find_gaps(value, variable):
+            messages = host.findings.mistakes if gap.kind in refused else host.findings.unchecked
+            messages.append(f"{gap.path}: {gap.reason}")
+            incomplete.add(variable)
+    return incomplete
+
+
+def _check_policy(policy: object) -> Findings:
+    findings = Findings()
+    if policy is not None:
+        with findings.collect("keyops_policy"):
+            policy_loading.load_policy(policy, "keyops_policy")
+    if findings.mistakes:
+        findings.unchecked.append("keyops_policy: its rules, because it has a mistake")
+    return findings
+
+
+def _check_groups(groups: object, minimum: object, policy: object, usages: list[str]) -> Findings:
+    findings = Findings()
+    options = {"recovery_groups": groups}
+    if minimum is not None:
+        options["minimum_threshold"] = minimum
+    with findings.collect("recovery_groups"):
+        params, findings.warnings = validation.read(_options.RECOVERY_GROUPS, options)
+        # Its warnings concern this machine's libraries, which need not be the controller's.
+        parsed, _recipients, _warnings = archiving.read_groups(cast(RecoveryGroupOptions, params))
+        if policy is not None:
+            findings.warnings += policy_enforcement.check_recovery_groups(
+                policy, params["recovery_groups"], usages, parsed
+            )
+    return findings
+
+
+def _check_disks(disks: object) -> Findings:
+    findings = Findings()
+    if disks:
+        with findings.collect("keyops_disks"):
+            params, findings.warnings = validation.read(_options.DISKS, {"disks": disks})
+            declared_disks.validate(params["disks"])
+    return findings
+
+
+def _check_paths(host: CheckedHost) -> None:
+    """Report the keys, CSRs and certificates that share a location."""
+    keys = Counter(item["key"] for item in host.items["private_key"])
+    for key, count in keys.items():
+        if count > 1:
+            host.findings.add_mistake(key, f"it is the key of {count} items; name it once")
+    claims = [own_files.Claim(item["key"], "path", item["path"]) for item in host.items["csr"]]
+    claims += [
+        own_files.Claim(item["key"], "certificate", item["certificate"]) for item in host.items["key_certificate"]
+    ]
+    for _claim, error in own_files.find_conflicts(claims, keys):
+        host.findings.add_mistake("keyops_keys", str(error))
+
+
+def _check_archiving(host: CheckedHost, policy: object) -> None:
+    """Report the keys that need a vault or an archive, and would have none."""
+    if not host.values["keyops_vault"]:
+        with host.findings.collect("keyops_keys"):
+            hsm_sharers.require_vault(None, host.items["private_key"])
+    groups = host.values["keyops_recovery_groups"]
+    if policy is None or has_gaps(groups):
+        return
+    for item in required_archives.list_required(host.declarations, policy, groups or []):
+        remedy = "set keyops_recovery_groups and remove archive: false, or change the policy"
+        host.findings.add_mistake(item.key, f"the policy requires archiving it; {remedy}")
