@@ -61,11 +61,11 @@ class Shell:
             output += self.run(commands, fails=bool(failure_marker))
         return output
 
-    def run(self, commands: str, fails: bool = False) -> str:
+    def run(self, commands: str, fails: bool = False, code: str | None = None) -> str:
         """Run shell commands, answer their prompts, and return the output.
 
         ``REQUEST_ID`` is replaced with the ID of the latest recovery request. Every command must succeed, except that
-        with ``fails`` the last one must fail.
+        with ``fails`` the last one must fail. ``code`` is the code of a recovery request from outside this shell.
         """
         if "REQUEST_ID" in commands:
             commands = commands.replace("REQUEST_ID", _REQUEST_ID.findall(self.transcript)[-1])
@@ -79,7 +79,7 @@ class Shell:
             prompt = _PROMPT.search(output)
             if prompt:
                 is_code = prompt[1].lower() == "code from"
-                answer = self._find_code() if is_code else self._passphrase
+                answer = (code or self._find_code()) if is_code else self._passphrase
                 os.write(self._terminal, f"{answer}\n".encode())
             status = _STATUS.search(output)
 

@@ -1,0 +1,82 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Run jobs on the team's example repository with the real ansible-runner, as AWX does.
+
+Each job has a new home directory and checkout, and gets its inventory from a script outside the checkout. Only its exit
+code and artifacts remain. As in a workflow, the artifacts become extra variables of the next job.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+from manual.team_example import Team
+
+
+class Workflow:
+    """A sequence of jobs, whose inventory is imported once from the repository."""
+
+    def __init__(self, team: Team) -> None:
+        self._team = team
+        self._artifacts: dict = {}
+        self._inventory = team.directory / "imported-inventory.json"
+        importer = team.clone("importer", "ci.env")
+        importer.run(f"ansible-inventory --list --export --output {self._inventory}")
+
+    def run(self, playbook: str, *, exit_code: int = 0, logins: str = "ci.env", **variables: object) -> dict:
+        """Run one of the collection's playbooks, check its exit code, and return the artifact ``keyops_result``."""
+        directory = Path(tempfile.mkdtemp(prefix=f"job-{playbook}-", dir=self._team.directory))
+        self._write_inputs(directory, playbook, variables)
+        credentials = self._read_credentials(logins)
+
+        process = subprocess.run(
+            ["ansible-runner", "run", directory, "--playbook", "job.yml", "--ident", "job"],
+            env={**self._team.build_environment(directory / "home"), **credentials},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            check=False,
+        )
+        print(process.stdout)  # pytest shows it if the test fails
+        assert process.returncode == exit_code
+
+        self._artifacts = _read_artifacts(directory / "artifacts/job/job_events")
+        encoded = json.dumps(self._artifacts)
+        assert [name for name, secret in credentials.items() if secret in encoded] == []
+        shutil.rmtree(directory)
+
+        result = self._artifacts["keyops_result"]
+        assert result["playbook"] == playbook
+        return result
+
+    def _write_inputs(self, directory: Path, playbook: str, variables: dict) -> None:
+        """Fill the runner's private data directory."""
+        for name in ("env", "home", "inventory"):
+            (directory / name).mkdir()
+        subprocess.run(["git", "clone", "--quiet", self._team.repository, directory / "project"], check=True)
+        (directory / "project/job.yml").write_text(f"- import_playbook: keyops.lifecycle.{playbook}\n")
+        (directory / "env/extravars").write_text(json.dumps({**self._artifacts, **variables}))
+
+        script = directory / "inventory/hosts"
+        script.write_text(f"#!/bin/sh\ncat {self._inventory}\n")
+        script.chmod(0o700)
+
+    def _read_credentials(self, logins: str) -> dict[str, str]:
+        """Return the environment variables in one of the administrator's files of logins."""
+        text = (self._team.directory / "administrator" / logins).read_text()
+        return dict(re.findall(r"export (\w+)=(.+)", text))
+
+
+def _read_artifacts(event_directory: Path) -> dict:
+    """Return the artifacts in a job's final event, where AWX reads them."""
+    events = [json.loads(path.read_text()) for path in event_directory.glob("*.json")]
+    (final,) = [event for event in events if event.get("event") == "playbook_on_stats"]
+    return final["event_data"].get("artifact_data", {})
