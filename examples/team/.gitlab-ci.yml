@@ -19,6 +19,8 @@ keys:
     when: always
     access: developer
     paths: [keyops-audit/report.html]
+    reports:
+      junit: keyops-audit/junit.xml  # names hosts and paths, so keep the project's pipelines private
 
 # This job needs none of the variables.
 validate:

@@ -9,7 +9,9 @@ A job's outcome is read only from its exit code and artifacts. OpenSSL then conf
 
 from __future__ import annotations
 
+import json
 import re
+import shlex
 import shutil
 import time
 from pathlib import Path
@@ -39,7 +41,7 @@ def test_jobs_without_state_manage_a_changing_fleet(tmp_path: Path) -> None:
         original_key = team.read_public_key(_ARCHIVED_KEY)
         openbao_snapshot.bao(team.cluster, "operator", "raft", "snapshot", "save", str(snapshot))
 
-        _replace_host(team, workflow)
+        _rebuild_host(team, workflow)
         _recover_key(team, workflow)
         assert team.read_public_key(_ARCHIVED_KEY) == original_key
 
@@ -48,17 +50,23 @@ def test_jobs_without_state_manage_a_changing_fleet(tmp_path: Path) -> None:
         assert workflow.run("audit", keyops_expected_heads=[head])["outcome"] == "done"
         assert workflow.run("status", keyops_expected_heads=[head])["outcome"] == "done"
 
+        _replace_host_under_new_name(team, workflow)
+
         _restore_vault(team, snapshot)
         restored = workflow.run("status", exit_code=2, keyops_expected_heads=[head])
         assert (restored["outcome"], restored["log_head"]) == ("failed", provisioned["log_head"])
         assert "VaultRolledBack" in [row["error_class"] for row in restored["failed_keys"]]
 
 
-def _replace_host(team: Team, workflow: Workflow) -> None:
-    """Give the web server an empty disk. It gets a new TLS key, but no other key replaces the archived one."""
+def _erase_disk(team: Team) -> None:
     shutil.rmtree(team.hosts / "web1")
     shutil.rmtree(team.hosts / "web1-state")
     (team.hosts / "web1").mkdir(mode=0o700)
+
+
+def _rebuild_host(team: Team, workflow: Workflow) -> None:
+    """Give the web server an empty disk. It gets a new TLS key, but no other key replaces the archived one."""
+    _erase_disk(team)
 
     audited = workflow.run("audit", exit_code=2)
     assert audited["outcome"] == "failed"
@@ -109,6 +117,24 @@ def _rotate_tls_key(team: Team, workflow: Workflow) -> dict:
     assert old_key != certified_key == team.read_public_key(_TLS_KEY)
     team.verify("web1/tls.pem", "-purpose", "sslserver", "-verify_hostname", "web1.example.com")
     return rotated["log_head"]
+
+
+def _replace_host_under_new_name(team: Team, workflow: Workflow) -> None:
+    """Replace web1 with web2, which has the same paths and key owner. The audit's remedy requests the former key."""
+    _erase_disk(team)
+    hosts = team.repository / "inventory/hosts.yml"
+    hosts.write_text(hosts.read_text().replace("web1:", "web2:"))
+    keys = team.repository / "inventory/group_vars/web.yml"
+    keys.write_text(keys.read_text().replace("usage: key_agreement", "usage: key_agreement\n    key_owner: web1"))
+    workflow.import_inventory()
+
+    assert workflow.run("provision")["outcome"] == "done"
+    audited = workflow.run("audit", exit_code=2, keyops_audit_fail_at="medium")
+    (former,) = [row for row in audited["failed_keys"] if row["error_class"] == "KL056"]
+    assert (former["host"], former["key"]) == ("web2", str(team.hosts / _ARCHIVED_KEY))
+
+    (variables,) = shlex.split(former["remedy"].split("keyops.lifecycle.request -e ")[1])
+    assert workflow.run("request", logins="operator.env", **json.loads(variables))["outcome"] == "waiting"
 
 
 def _restore_vault(team: Team, snapshot: Path) -> None:

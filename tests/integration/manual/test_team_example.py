@@ -104,4 +104,4 @@ def _renew_in_ci(team: Team, job: Shell) -> None:
     certified_key = story.openssl("x509", "-in", team.hosts / "web1/tls.pem", "-noout", "-pubkey")
     assert old_key != certified_key == team.read_public_key("web1/tls.key")
     team.verify("web1/tls.pem", "-purpose", "sslserver", "-verify_hostname", "web1.example.com")
-    job.run("test -d .state/keyops-controller/heads\ntest -s keyops-audit/report.html")
+    job.run("test -d .state/keyops-controller/heads\ntest -s keyops-audit/report.html\ntest -s keyops-audit/junit.xml")

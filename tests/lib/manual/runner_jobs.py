@@ -21,14 +21,19 @@ from manual.team_example import Team
 
 
 class Workflow:
-    """A sequence of jobs, whose inventory is imported once from the repository."""
+    """A sequence of jobs, whose inventory is imported from the repository."""
 
     def __init__(self, team: Team) -> None:
         self._team = team
         self._artifacts: dict = {}
         self._inventory = team.directory / "imported-inventory.json"
-        importer = team.clone("importer", "ci.env")
-        importer.run(f"ansible-inventory --list --export --output {self._inventory}")
+        self._importer = team.open_shell("importer")
+        self.import_inventory()
+
+    def import_inventory(self) -> None:
+        """Copy the repository's hosts and variables, as an inventory source of AWX does."""
+        self._importer.run(f"cd {self._team.repository}")
+        self._importer.run(f"ansible-inventory --list --export --output {self._inventory}")
 
     def run(self, playbook: str, *, exit_code: int = 0, logins: str = "ci.env", **variables: object) -> dict:
         """Run one of the collection's playbooks, check its exit code, and return the artifact ``keyops_result``."""
