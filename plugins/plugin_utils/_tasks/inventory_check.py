@@ -31,8 +31,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import dec
 #: The playbook validate sets this variable on its task.
 VALIDATES = "__keyops_validates"
 _NEVER_VALIDATED = (
-    "all hosts: secrets, keyops_tokens, keyops_exports, and the state of hosts, tokens, the vault and the CAs. "
-    "Use provision --check where those are available"
+    "all hosts: secrets, keyops_tokens, keyops_exports, the settings of single playbooks such as rotate and audit, "
+    "and the state of hosts, tokens, the vault and the CAs. Use provision --check where those are available"
 )
 _UNARCHIVED_ADVICE = (
     "If such a key is lost, so is all data encrypted to it. Set keyops_vault and keyops_recovery_groups for the host, "

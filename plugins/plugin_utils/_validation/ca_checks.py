@@ -55,6 +55,11 @@ class CaChecks:
             obstacle = self._find_obstacle(address)
             if obstacle:
                 host.findings.mistakes.append(f"the CA {address.key}: {obstacle}")
+            elif self._declared.find(address) is None:
+                host.findings.unchecked.append(
+                    f"the CA {address.key} on {address.host or 'the controller'}: no item that could be read declares "
+                    "it. Unless it is managed elsewhere, correct the issuer's host or key"
+                )
             elif item["key"] in csrs:
                 self._check_names(csrs[item["key"]], address, host.findings)
 

@@ -113,8 +113,10 @@ def test_members_are_compared_with_the_declared_ca(repository: Path) -> None:
             "keyops_keys": [{"key": "/tls.key", "purpose": "tls_server", "names": [name], "ca_file": "/roots.pem"}],
             "keyops_trusted_roots": [{"host": "ca", "certificate": trusted}],
         }
+    hosts["typo"] = {**hosts["good"], "keyops_issuer": {"authority": {**root, "host": "ca", "key": "/ac.key"}}}
     (repository / "inventory/mesh.yml").write_text(yaml.safe_dump({"all": {"hosts": hosts}}))
-    mistakes, _unchecked = validate(repository)
+    mistakes, unchecked = validate(repository)
+    assert "typo: the CA /ac.key on ca: no item" in unchecked
     assert [line.partition(":")[0] for line in mistakes] == ["bad", "bad"], mistakes
     assert "do not permit a.example.org" in mistakes[0]
     assert "keyops_trusted_roots[0]" in mistakes[1]
