@@ -32,6 +32,7 @@ _CONTROLLER = "localhost"
 _DEFAULT_PATTERN = "all:!localhost"
 _ON_CONTROLLER = "localhost, where this playbook runs"
 _NAME_HOST = "Name a host with -e keyops_host=NAME."
+_RETIRE_GONE_HOST = "To retire a host that no longer exists, keep its name and add -e keyops_host_is_gone=true."
 #: A suggested limit names at most this many hosts one by one.
 _MAX_SUGGESTED_HOSTS = 20
 
@@ -178,7 +179,10 @@ def _require_named_hosts(run: Run) -> None:
         _require_host(run)
         return
     names = _read_names(run.keyops_host)
-    _require_in_inventory(run, names)
+    try:
+        _require_in_inventory(run, names)
+    except InventoryMistake as error:
+        raise InventoryMistake(f"{error} {_RETIRE_GONE_HOST}") from None
     _require_within_limit(run, names)
 
 

@@ -239,7 +239,7 @@ def _decide_for_key(
             return ArchiveDecision(index, row, "refused", policy_refusal)
 
     if not key_id:  # in check mode, the key may not exist yet
-        return ArchiveDecision(index, row, "seal")
+        return ArchiveDecision(index, row, "seal", key_owner=spec.key_owner)
     desired = ArchiveDecision(index, row, "seal", certificates=certificates[key_id], key_owner=spec.key_owner)
     return _compare_with_archives(desired, vault_facts, spec)
 

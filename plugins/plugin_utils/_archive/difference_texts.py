@@ -88,7 +88,7 @@ def _explain_replaced_host(
         f"same owner. The key of {difference.host} cannot decrypt its data"
     )
     advice = (
-        f"If {former} is gone and its data is not needed, run retire_host for it. "
+        f"If {former} is gone and its data is not needed, run retire_host for it with keyops_host_is_gone=true. "
         f"If {difference.host} replaces it, {request}"
     )
     return Explanation(detail, advice, command)

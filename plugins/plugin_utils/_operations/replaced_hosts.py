@@ -17,10 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import difference_texts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import (
-    ArchiveDecision,
-    list_to_seal,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences, holdings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
 
@@ -29,7 +26,8 @@ _MAX_WARNINGS = 10
 
 def list_warnings(host: ManagedHost, decisions: Sequence[ArchiveDecision]) -> list[str]:
     """Return a warning for each key of a former host in whose place this host archives one of its first keys."""
-    owners = {new.row["key"]: new.key_owner for new in list_to_seal(decisions) if new.key_owner != host.name}
+    to_seal = [decision for decision in decisions if decision.state == "seal"]  # in check mode, also future keys
+    owners = {new.row["key"]: new.key_owner for new in to_seal if new.key_owner != host.name}
     former_hosts = _find_former_hosts(host, set(owners.values())) if owners else set()
     if not former_hosts:
         return []

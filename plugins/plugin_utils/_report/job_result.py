@@ -205,6 +205,7 @@ def read_status(host: Host) -> JobResult:
         return JobResult("status", "failed", failures=[_read_task_failure(registered)])
 
     counts = {**registered["status"]["counts"], "unprotected_volumes": registered["unprotected_volumes"]}
+    counts["missing"] = len(registered["status"].get("differences", ()))
     if not host.has_failed:
         return JobResult("status", "done", counts)
     failures = list(_list_status_failures(registered["status"])) or [_read_task_failure(registered)]

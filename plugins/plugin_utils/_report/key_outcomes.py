@@ -261,7 +261,7 @@ def _read_rotate(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Ou
         elif outcome.get("outcome") != "delivered":
             problem = _describe_unrotated(row, outcome)
             if problem:
-                yield Outcome(row, problem, True, outcome.get("error"), is_lost=row["state"] == "missing")
+                yield Outcome(row, problem, True, outcome.get("error"))
     for key, action in result.get("recorded", {}).items():
         text = "archived again" if action == "archived" else "added to the signing register"
         yield Outcome(rows.get(key, {"key": key}), text)

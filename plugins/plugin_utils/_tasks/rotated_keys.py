@@ -341,7 +341,7 @@ def _report_missing_keys(state: RotationState) -> None:
             state.progress.fail(key.key, type(problem)(f"{advice}{problem}"))
         elif key.plan.state == "missing" and not problem:
             state.warnings.append(
-                f"{state.host.name}: {advice}{key.key} does not exist yet. Generate it with the playbook provision"
+                f"{state.host.name}: {advice}{key.key} does not exist. Generate it with the playbook provision"
             )
 
 

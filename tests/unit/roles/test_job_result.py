@@ -95,6 +95,14 @@ def test_each_key_of_a_host_has_its_own_error(fleet: CountedFleet) -> None:
     assert lost not in rows[damaged]["remedy"]
 
 
+def test_a_missing_signing_key_does_not_get_the_remedy_of_a_lost_key(fleet: CountedFleet) -> None:
+    lost = lose_key(fleet, "host0")
+    fleet.add_key("host0", "absent", "signature")
+    result = play(fleet, Run("rotate"), "failed")
+    assert list_failures(result) == [("host0", lost, "KeyLost")]
+    assert result["counts"]["unfinished"] == 2
+
+
 def test_a_result_is_bounded_and_has_no_template() -> None:
     text = "#jinja2:x {{{ 1 }}} {% if %} {# c #}\n" * 1000
     failure = Failure(text, f"pkcs11:object=a?pin-value=314159&{text}", text, text)

@@ -308,6 +308,7 @@ def test_without_an_inventory_only_localhost_is_accepted(fleet: Path) -> None:
         ("rotate", "keyops_hosts=mail1,mial2", "No host of the inventory matches mial2 (did you mean mail2?)"),
         ("recover", "keyops_reason=test", "keyops_host is missing"),
         ("retire_host", "keyops_host=mail1, mail2", "keyops_host ends with a comma"),
+        ("retire_host", "keyops_host=mail0", "keep its name and add -e keyops_host_is_gone=true"),
         ("retire_host", "keyops_host=mial1", "The inventory has no host mial1 (did you mean mail1?)"),
     ],
 )

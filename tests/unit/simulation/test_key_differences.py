@@ -53,6 +53,7 @@ def test_rebuilt_host_lacks_its_signing_key_until_it_is_provisioned(simulation):
     simulation.run(Run("rotate"))
     assert audit(simulation) == [("KL055", key.key_id)]
     assert status(simulation) == [("missing", key.key_id)]
+    assert simulation.run(Run("status")).artifacts["keyops_result"]["counts"]["missing"] == 1
     succeed(simulation, "provision")
     assert audit(simulation) == status(simulation) == []
 
@@ -100,6 +101,7 @@ def replace_host(simulation):
     former_name = host.name
     host.install()
     host.name += "r"
+    assert f"{former_name}, which is not in the inventory" in simulation.run(Run("provision", check_mode=True)).screen
     assert f"{former_name}, which is not in the inventory" in succeed(simulation, "provision").screen
     assert status(simulation) == [("host_replaced", key.key_id)]
     return host, item, key, former_name
