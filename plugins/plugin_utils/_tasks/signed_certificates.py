@@ -38,7 +38,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     try:
         return _issue(task)
     except HostFailed as error:
-        raise HostFailed(absent_cas.explain_failure(error.result, task.params)) from error
+        error.result = absent_cas.explain_failure(error.result, task.params)
+        raise
 
 
 def _issue(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -24,6 +24,8 @@ PLAYBOOKS = sorted((CHECKOUT / "playbooks").glob("*.yml"))
 
 def checks(tasks: list[dict]) -> bool:
     """Whether these tasks begin with the refusal and warn behind their work, before what may fail."""
+    if len(tasks) == 1 and "block" in tasks[0]:
+        tasks = tasks[0]["block"]
     if tasks[0].get("ansible.builtin.import_tasks") == "tasks/sample_hosts.yml":
         tasks = yaml.safe_load((CHECKOUT / "playbooks/tasks/sample_hosts.yml").read_text()) + tasks[1:]
     last = [task for task in tasks if "ansible.builtin.fail" not in task and "fails_with" not in str(task)][-1]
@@ -40,7 +42,8 @@ def test_roles_check(path: Path) -> None:
     assert checks(yaml.safe_load(path.read_text()))
 
 
-@pytest.mark.parametrize("path", PLAYBOOKS, ids=lambda path: path.stem)
+# validate reports these mistakes together with all others (test_validate.py).
+@pytest.mark.parametrize("path", [path for path in PLAYBOOKS if path.stem != "validate"], ids=lambda path: path.stem)
 def test_playbooks_check_or_run_a_role_that_does(path: Path) -> None:
     play = yaml.safe_load(path.read_text())[-1]
     if imported := play.get("ansible.builtin.import_playbook"):

@@ -26,7 +26,7 @@ ITEM = {"key": "/tls/www.key", "purpose": "tls_server", "names": ["www.example.c
 
 
 def test_only_declarations_expand_items():
-    expanding = re.compile(r"short_form\.(?!py\b|derive_certificate_path\b)|short_form (import|as)\b")
+    expanding = re.compile(r"short_form\.(?!py\b|derive_certificate_path\b|read_purposes\b)|short_form (import|as)\b")
     assert [path.name for path in PLUGINS.rglob("*.py") if expanding.search(path.read_text())] == ["declarations.py"]
 
 
