@@ -185,7 +185,7 @@ fleet-tree:
 .PHONY: vendor-libraries
 vendor-libraries: ## Unpack the PKCS11 libraries of YubiHSM and NetHSM in .build/vendors/ anew, and print their paths
 	@rm -rf $(build)/vendors
-	@for name in yubihsm nethsm; do tests/tools/vendor-library $$name; done
+	@for name in yubihsm nethsm fips; do tests/tools/vendor-library $$name; done
 
 .PHONY: components
 components: machine
