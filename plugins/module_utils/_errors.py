@@ -106,13 +106,13 @@ class KeyUnreadable(HostError):
     """The file or object at the key reference cannot be read as a private key. It is never overwritten."""
 
     def __init__(self, message: str, algorithm: str | None = None) -> None:
-        """Set ``algorithm`` only for a post-quantum key that is unsupported here, and not known to be damaged."""
+        """Set ``algorithm`` only for a key whose type is unsupported here, and not known to be damaged."""
         super().__init__(message)
         self.algorithm = algorithm
 
 
 class AlgorithmUnavailable(KeyUnreadable, MissingLibrary):
-    """The named machine's cryptography is too old for ML-DSA or ML-KEM. Other keys are not affected."""
+    """A machine's cryptography lacks ML-DSA or ML-KEM, or refuses an algorithm in FIPS mode. Other keys still work."""
 
 
 class HalvesDiffer(KeyUnreadable):

@@ -27,6 +27,7 @@ from typing import Any, Callable
 from ansible.module_utils.basic import AnsibleModule
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import (
+    _fips,
     _logins,
     _masking,
     _options,
@@ -35,7 +36,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import (
     _supported,
     _vault_match,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, require_libraries
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
+    KeyopsError,
+    require_libraries,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, HostTask
@@ -122,6 +127,9 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
 
         frame = traceback.extract_tb(error.__traceback__)[-1]
         line = f"{frame.filename.rsplit('/', 1)[-1]}:{frame.lineno}"
+        if _fips.is_refusal(error):
+            message = _fips.explain(f"an algorithm of this task (at {line})", _fips.OTHER_KEY)
+            return {"msg": message, "error_class": AlgorithmUnavailable.__name__}
         message = (
             f"Internal error {type(error).__name__} at {line}. This is a defect of keyops.lifecycle: please report it."
         )

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 import os
 
-PKCS1_REFUSED_MESSAGE = "this host's OpenSSL refuses RSA PKCS#1 v1.5 encryption, as it does in FIPS mode"
-
 
 def count_cores() -> int:
     """Return the number of CPU cores that this process may use."""

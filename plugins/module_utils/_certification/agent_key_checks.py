@@ -12,6 +12,7 @@ from __future__ import annotations
 import os
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OpenError,
@@ -68,8 +69,9 @@ def check_session_key_decryption(option: str, certificate: Any, key: Any) -> Non
     for hash_name in wrapped_key.HASHES:
         padding: Any = wrapped_key_open.build_oaep_padding(hash_name)
         try:
-            encrypted = public_key.encrypt(session_key, padding)
-            decrypted = key.decrypt(encrypted, padding)
+            with _fips.translate(f"RSA-OAEP with {hash_name}", "use this key on a machine that is not in FIPS mode"):
+                encrypted = public_key.encrypt(session_key, padding)
+                decrypted = key.decrypt(encrypted, padding)
         except (ValueError, TokenError) as error:
             raise OpenError(f"{option}: this key cannot unwrap a token's session key. {_REMEDY}") from error
         if decrypted != session_key:

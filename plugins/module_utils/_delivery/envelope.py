@@ -18,9 +18,9 @@ import os
 import re
 from dataclasses import dataclass
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import PKCS1_REFUSED_MESSAGE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts, cms_seal
 
 try:
@@ -105,9 +105,8 @@ def _encode_enveloped(content: bytes, certificate: bytes) -> bytes:
         try:
             encrypted_key = recipient.public_key.encrypt(content_key, rsa_padding.PKCS1v15())
         except (ValueError, InternalError, UnsupportedAlgorithm) as error:
-            raise OptionError(
-                f"{PKCS1_REFUSED_MESSAGE}; export as CMS, or to a recipient with an EC certificate"
-            ) from error
+            alternative = "export as CMS, or to a recipient with an EC certificate"
+            raise OptionError(_fips.explain("RSA PKCS#1 v1.5 encryption", alternative)) from error
         recipient_info = cms_parts.encode_transport_recipient(recipient, encrypted_key, _RSA)
         version = 0  # key transport with issuer and serial number
     else:

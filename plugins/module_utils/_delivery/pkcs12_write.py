@@ -14,6 +14,7 @@ import secrets
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_mac
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import TRIPLE_DES, Profile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.pkcs12_mac import Mac
@@ -99,7 +100,8 @@ def encrypt(content: bytes, password: str, profile: Profile) -> bytes:
     derive = pkcs12_kdf.Derivation(password, salt, profile.iterations, "sha1")
     cipher = legacy_ciphers.load_triple_des(derive(pkcs12_kdf.KEY, 24))
     iv = derive(pkcs12_kdf.IV, 8)
-    encryptor = Cipher(cipher, modes.CBC(iv)).encryptor()
+    with _fips.translate("3DES encryption", "use the profile modern or windows instead of legacy"):
+        encryptor = Cipher(cipher, modes.CBC(iv)).encryptor()
     padder = padding.PKCS7(64).padder()
     padded = padder.update(content) + padder.finalize()
     encrypted = encryptor.update(padded) + encryptor.finalize()

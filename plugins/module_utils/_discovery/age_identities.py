@@ -11,7 +11,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import MAX_KEYS_PER_FILE, FoundKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError, KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmError,
+    AlgorithmUnavailable,
+    KeyUnreadable,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, AGE_EMBEDDED
 
@@ -28,7 +32,11 @@ def find(data: bytes) -> Iterator[FoundKey]:
             continue
 
         container = AGE if text in lines else AGE_EMBEDDED
-        (line,) = age.read_lines(text)
+        try:
+            (line,) = age.read_lines(text)
+        except AlgorithmUnavailable as error:
+            yield FoundKey(container, False, error=error)
+            continue
         if line.key:
             yield FoundKey(container, False, replace(line.key.facts, container=container))
         elif line.problem != age.INVALID:

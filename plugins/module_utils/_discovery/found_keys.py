@@ -52,7 +52,7 @@ class FoundKey:
 
     @property
     def is_unsupported(self) -> bool:
-        """Whether it is a post-quantum key whose form, parameter set or library requirement prevents reading it."""
+        """Whether its algorithm is known, but its form, parameter set or this host's library prevents reading it."""
         return isinstance(self.error, KeyUnreadable) and self.error.algorithm is not None
 
 

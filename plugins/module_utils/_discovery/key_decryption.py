@@ -15,6 +15,7 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import Contents, FoundKey, read_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
     FormatError,
     HalvesDiffer,
     KeyUnreadable,
@@ -77,9 +78,9 @@ def _decrypt_key(key: FoundKey, passphrase: str) -> Contents | None:
             # Traditional PEM encryption derives its key with one round of MD5, so the cost is fixed.
             facts = key_file.read_facts(key.encrypted_data, passphrase)
     except KeyUnreadable as error:
-        if not error.algorithm and not isinstance(error, HalvesDiffer):
+        if not error.algorithm and not isinstance(error, (HalvesDiffer, AlgorithmUnavailable)):
             return None
-        # The passphrase is right, so the key must not be reported as needing one.
+        # The passphrase is not the cause, so the key must not be reported as needing one.
         return Contents((replace(key, error=error, encrypted_data=b""),))
     except (FormatError, ValueError, TypeError, LookupError):
         return None

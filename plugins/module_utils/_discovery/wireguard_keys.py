@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_
     FoundKey,
     read_public_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable, KeyUnreadable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pkcs8
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import WIREGUARD
 
@@ -59,5 +59,8 @@ def _is_key_file(data: bytes, path: str) -> bool:
 
 def _read_key(text: bytes) -> FoundKey:
     info = pkcs8.PrivateKeyInfo(BY_NAME["x25519"].oid, None, der.write(der.OCTET_STRING, base64.b64decode(text)))
-    facts = read_public_facts(pkcs8.extract_public_key(info), WIREGUARD)
+    try:
+        facts = read_public_facts(pkcs8.extract_public_key(info), WIREGUARD)
+    except AlgorithmUnavailable as error:
+        return FoundKey(WIREGUARD, False, error=error)
     return FoundKey(WIREGUARD, False, replace(facts, bound_usage="authentication"))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
@@ -69,7 +69,8 @@ def _sign_with_opaque_key(builder: Any, key: Any) -> Any:
         template = builder.sign(ec.generate_private_key(ec.SECP256R1()), hash_algorithm)
         arguments = (ec.ECDSA(hash_algorithm),)
     else:
-        template = builder.sign(ed25519.Ed25519PrivateKey.generate(), None)
+        with _fips.translate_for_key("ed25519"):
+            template = builder.sign(ed25519.Ed25519PrivateKey.generate(), None)
         arguments = ()
 
     content, algorithm, _signature = der.read_sequence(template.public_bytes(serialization.Encoding.DER))

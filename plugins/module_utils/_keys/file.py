@@ -20,6 +20,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyUnreadable,
@@ -139,7 +140,7 @@ def to_cryptography(key: PrivateKey) -> Any:
     # The attributes are removed, so that no library interprets them.
     info = pkcs8.parse(key.pkcs8)
     without_attributes = pkcs8.encode(replace(info, attributes=()))
-    with _as_key_unreadable():
+    with _as_key_unreadable(), _fips.translate_for_key(key.facts.algorithm):
         return serialization.load_der_private_key(without_attributes, None)
 
 
@@ -225,6 +226,11 @@ def _decode_key(source: _KeyFile, passphrase: str | None) -> pkcs8.PrivateKeyInf
     text = source.block.text + b"\n" if source.block else b""
     if not source.encrypted:
         passphrase = None
+    if source.container == "openssh" and _fips.is_enabled():
+        # Imported lazily: most hosts are not in FIPS mode.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import availability
+
+        availability.require(read_facts(text).algorithm)  # the loader's refusal looks like a missing bcrypt
     return key_decryption.load_with_cryptography(loader_name, text, passphrase)
 
 

@@ -16,9 +16,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
     NONSIGNING,
     check_can_generate,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import availability
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 
 try:
@@ -38,12 +41,12 @@ def generate(specs: Sequence[tuple[str, str]]) -> list[PrivateKey]:
 
     Raises:
         AlgorithmError: An algorithm is unsupported, or cannot have the usage. No key is returned.
-        MissingLibrary: This host's cryptography is too old for a post-quantum algorithm.
+        AlgorithmUnavailable: This host's cryptography is too old for an algorithm, or refuses it.
     """
     rsa_sizes: dict[int, int] = {}
     for index, (algorithm, usage) in enumerate(specs):
         check_can_generate(algorithm, usage)
-        post_quantum.require_library(algorithm)
+        availability.require(algorithm)
         if algorithm.startswith("rsa-"):
             rsa_sizes[index] = int(algorithm.split("-")[1])
 

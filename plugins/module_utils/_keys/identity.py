@@ -16,6 +16,7 @@ import functools
 import hashlib
 from typing import Any, NamedTuple
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
     CURVES,
     POST_QUANTUM_TYPES,
@@ -186,7 +187,8 @@ def read_curve_oid(parameters: der.Element | None) -> str:
 @functools.lru_cache(maxsize=len(CURVES))
 def _compute_generator(curve: str) -> bytes:
     """Return a curve's generator as a SubjectPublicKeyInfo; it is the public key of the private value 1."""
-    key = ec.derive_private_key(1, load_curve(curve)).public_key()
+    with _fips.translate(f"the elliptic curve {curve}", _fips.OTHER_KEY, FormatError):
+        key = ec.derive_private_key(1, load_curve(curve)).public_key()
     point = key.public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)
     return encode_ec_public_key(curve, point)
 
@@ -227,7 +229,8 @@ def load_curve(curve: str) -> Any:
 def _uncompress_point(curve: str, point: bytes) -> bytes:
     """Uncompress an EC point on the curve with this OID."""
     try:
-        key = ec.EllipticCurvePublicKey.from_encoded_point(load_curve(curve), point)
+        with _fips.translate(f"the elliptic curve {curve}", _fips.OTHER_KEY, FormatError):
+            key = ec.EllipticCurvePublicKey.from_encoded_point(load_curve(curve), point)
     except ValueError as error:
         raise FormatError("not a point on the elliptic curve") from error
     return key.public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)

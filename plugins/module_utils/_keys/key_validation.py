@@ -18,6 +18,7 @@ import math
 import os
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8
 
@@ -83,6 +84,7 @@ def _check_rsa(key: Any) -> None:
     # The test encrypts, because an encryption key must never sign. Keys below 700 bits are too small and are refused.
     scheme = padding.OAEP(padding.MGF1(hashes.SHA256()), hashes.SHA256(), None)
     probe = os.urandom(16)
-    ciphertext = key.public_key().encrypt(probe, scheme)
+    with _fips.translate_for_key(f"rsa-{key.key_size}", is_input_valid=True):
+        ciphertext = key.public_key().encrypt(probe, scheme)
     if key.decrypt(ciphertext, scheme) != probe:
         raise FormatError("the RSA key failed an encryption and decryption test")

@@ -13,7 +13,12 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import POST_QUANTUM_TYPES, RFC8410_TYPES
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
+    CURVES,
+    POST_QUANTUM_TYPES,
+    RFC8410_TYPES,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyUnreadable,
@@ -139,7 +144,7 @@ def extract_public_key(info: PrivateKeyInfo) -> bytes:
 
     Raises:
         FormatError: The key is malformed, or its type is unsupported.
-        KeyUnreadable: An ML-DSA or ML-KEM key cannot be used (post_quantum.py).
+        KeyUnreadable: An ML-DSA or ML-KEM key cannot be used (post_quantum.py), or FIPS mode refuses the type.
     """
     public_key = _extract_public_key_by_algorithm(info)
     if info.public_key is not None:
@@ -231,8 +236,10 @@ def derive_ec_public_key(curve: str, secret: bytes) -> bytes:
     Raises:
         FormatError: The value is out of range, or the curve is unsupported.
     """
+    loaded_curve = identity.load_curve(curve)
     try:
-        key = ec.derive_private_key(int.from_bytes(secret, "big"), identity.load_curve(curve)).public_key()
+        with _fips.translate_for_key(CURVES[curve].name):
+            key = ec.derive_private_key(int.from_bytes(secret, "big"), loaded_curve).public_key()
     except ValueError as error:
         raise FormatError("the EC private key is out of range") from error
     point = key.public_bytes(serialization.Encoding.X962, serialization.PublicFormat.UncompressedPoint)
@@ -288,7 +295,10 @@ def _derive_rfc8410_public_key(info: PrivateKeyInfo) -> bytes:
     """Derive the SubjectPublicKeyInfo of an Ed25519, Ed448, X25519 or X448 private key (RFC 8410 section 7)."""
     algorithm = RFC8410_TYPES[info.algorithm_oid]
     try:
-        key = algorithm.get_key_class("Private").from_private_bytes(der.read(info.key).expect(der.OCTET_STRING).body)
+        with _fips.translate_for_key(algorithm.name):
+            key = algorithm.get_key_class("Private").from_private_bytes(
+                der.read(info.key).expect(der.OCTET_STRING).body
+            )
     except ValueError as error:
         raise FormatError(f"not an {algorithm.name} private key") from error
     public = key.public_key().public_bytes(serialization.Encoding.Raw, serialization.PublicFormat.Raw)

@@ -28,6 +28,7 @@ import os
 import re
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
     BY_NAME,
     ECDH,
@@ -199,7 +200,8 @@ def _generate_ephemeral_key(public_key: Any) -> Any:
     algorithm = _get_agreement_algorithm(public_key)
     if algorithm.challenge == ECDH:
         return ec.generate_private_key(public_key.curve)
-    return algorithm.get_key_class("Private").generate()
+    with _fips.translate_for_key(algorithm.name):
+        return algorithm.get_key_class("Private").generate()
 
 
 def _load_public_key(public_key: bytes) -> Any:

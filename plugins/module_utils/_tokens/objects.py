@@ -358,7 +358,10 @@ def _convert_ec_point(curve_name: str, value: bytes) -> bytes | None:
     algorithm = BY_NAME[curve_name]
     if curve_name.startswith("ec-"):
         return _encode_public_key(lambda: ec.EllipticCurvePublicKey.from_encoded_point(algorithm.curve(), point))
-    return _encode_public_key(lambda: algorithm.get_key_class("Public").from_public_bytes(point))
+    # Ed25519 or X25519 (RFC 8410 section 4). The library would only check the size, and refuses both in FIPS mode.
+    if len(point) != 32:
+        return None
+    return bytes.fromhex(f"302a3005{algorithm.parameters[0]}032100") + point
 
 
 def _encode_public_key(build_key: Callable[[], Any]) -> bytes | None:

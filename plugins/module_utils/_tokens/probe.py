@@ -22,7 +22,7 @@ from functools import cached_property, partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import PKCS1_REFUSED_MESSAGE
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import rsa_probe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations, templates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
     expose_all_operations,
@@ -31,8 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import UNFINISHED
 
 try:
-    from cryptography.exceptions import InternalError, UnsupportedAlgorithm
-    from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
+    from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 except ImportError as error:
     record_missing_library(error)
@@ -263,10 +262,7 @@ def _prepare_decryption(key: Any) -> Callable[[], Any]:
         raise _Inconclusive("a refused decryption would block the token's library")
     modulus = int.from_bytes(key[Attribute.MODULUS], "big")
     exponent = int.from_bytes(key[Attribute.PUBLIC_EXPONENT], "big")
-    try:
-        message = rsa.RSAPublicNumbers(exponent, modulus).public_key().encrypt(b"probe", padding.PKCS1v15())
-    except (ValueError, InternalError, UnsupportedAlgorithm) as error:
-        raise _Inconclusive(PKCS1_REFUSED_MESSAGE) from error
+    message = rsa_probe.build_ciphertext(modulus, exponent)
     return lambda: expose_all_operations(key).decrypt(message, mechanism=Mechanism.RSA_PKCS)
 
 

@@ -14,6 +14,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataDamaged,
@@ -137,7 +138,8 @@ def decrypt(cipher: ContentCipher, key: bytes, pieces: Iterable[Buffer], tag: by
         if cipher.name == "aes-gcm":
             return _decrypt_gcm(cipher, key, pieces, tag, aad)
         if cipher.authenticated:
-            return _decrypt_ccm_or_chacha20(cipher, key, b"".join(pieces), tag, aad)
+            with _fips.translate_for_data(cipher.name):
+                return _decrypt_ccm_or_chacha20(cipher, key, b"".join(pieces), tag, aad)
         padded = _decrypt_cbc_pieces(cipher, key, pieces)
         return _remove_padding(padded, _BLOCK_SIZES.get(cipher.name, 8))
     except (ValueError, InvalidTag) as error:
@@ -170,7 +172,8 @@ class StreamDecryptor:
         else:
             self._block_size = _BLOCK_SIZES.get(cipher.name, 8)
             self._hold_back_size = self._block_size
-            self._decryptor = Cipher(_build_block_cipher(cipher.name, key), modes.CBC(cipher.iv)).decryptor()
+            with _fips.translate_for_data(cipher.name):
+                self._decryptor = Cipher(_build_block_cipher(cipher.name, key), modes.CBC(cipher.iv)).decryptor()
 
     def update(self, piece: bytes) -> bytes:
         """Decrypt the next piece of ciphertext, and return the plaintext that is available so far."""
@@ -252,7 +255,8 @@ def _decrypt_cbc_pieces(cipher: ContentCipher, key: bytes, pieces: Iterable[Buff
     if cipher.name in ("rc2", "des"):
         return _decrypt_des_or_rc2(cipher, key, b"".join(pieces))
 
-    decryptor = Cipher(_build_block_cipher(cipher.name, key), modes.CBC(cipher.iv)).decryptor()
+    with _fips.translate_for_data(cipher.name):
+        decryptor = Cipher(_build_block_cipher(cipher.name, key), modes.CBC(cipher.iv)).decryptor()
     plaintext_pieces = [decryptor.update(piece) for piece in pieces]
     plaintext_pieces.append(decryptor.finalize())
     return b"".join(plaintext_pieces)

@@ -22,6 +22,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import key_agreement, key_encapsulation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     DataUnsupported,
@@ -29,8 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import rsa_probe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._platform import PKCS1_REFUSED_MESSAGE
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm
@@ -230,8 +231,9 @@ class Decryptor:
         The library's refusal looks the same as bad padding. So a test message is decrypted instead of a real one, which
         avoids a padding oracle.
         """
+        numbers = self.private_key.public_key().public_numbers()
+        sample = rsa_probe.build_ciphertext(numbers.n, numbers.e)
         try:
-            sample = self.private_key.public_key().encrypt(b"sample", padding.PKCS1v15())
             self.private_key.decrypt(sample, padding.PKCS1v15())
         except (ValueError, InternalError, UnsupportedAlgorithm):
             return False
@@ -240,7 +242,7 @@ class Decryptor:
     def _decrypt_with_rsa(self, encrypted_key: EncryptedKey) -> bytes:
         """Decrypt a content key with RSA PKCS#1 v1.5 or RSA-OAEP. Return empty bytes if the padding is invalid."""
         if encrypted_key.scheme == RSA_PKCS1 and not self.is_opaque and not self._is_pkcs1_permitted:
-            raise DataUnsupported(f"{PKCS1_REFUSED_MESSAGE}; decrypt on a host that is not in FIPS mode")
+            raise DataUnsupported(_fips.explain("RSA PKCS#1 v1.5 decryption", _fips.DECRYPT_ELSEWHERE))
 
         rsa_padding: Any = padding.PKCS1v15()
         if encrypted_key.scheme == RSA_OAEP:
@@ -249,7 +251,8 @@ class Decryptor:
                 mask, _build_hash_algorithm(encrypted_key.hash_name), encrypted_key.label or None
             )
         try:
-            return bytes(self.private_key.decrypt(encrypted_key.ciphertext, rsa_padding))
+            with _fips.translate_for_data(f"{encrypted_key.scheme} with {encrypted_key.hash_name}"):
+                return bytes(self.private_key.decrypt(encrypted_key.ciphertext, rsa_padding))
         except ValueError:
             return b""
 

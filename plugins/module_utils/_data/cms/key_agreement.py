@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME, can_only_agree
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import key_wraps
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported, record_missing_library
@@ -95,7 +96,8 @@ def _compute_shared_secret(private_key: Any, point: bytes) -> bytes:
             continue
         public_key_class = BY_NAME[algorithm].get_key_class("Public")
         if isinstance(public_key, public_key_class):
-            return bytes(private_key.exchange(public_key_class.from_public_bytes(point)))
+            with _fips.translate_for_data(algorithm):
+                return bytes(private_key.exchange(public_key_class.from_public_bytes(point)))
     raise DataUnsupported("ECDH with this key type is unsupported")
 
 

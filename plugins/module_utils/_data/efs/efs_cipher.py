@@ -17,6 +17,7 @@ import struct
 import sys
 from array import array
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import FileKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import legacy_ciphers
@@ -45,7 +46,8 @@ def decrypt(file_key: FileKey, ciphertext: bytes, file_offset: int) -> bytearray
         return _apply_sector_ivs(chained, ciphertext, file_offset, _AES_IV_BASES)
 
     if file_key.cipher == "3DES":
-        decryptor = Cipher(legacy_ciphers.load_triple_des(file_key.key), modes.CBC(bytes(8))).decryptor()
+        with _fips.translate_for_data("3DES"):
+            decryptor = Cipher(legacy_ciphers.load_triple_des(file_key.key), modes.CBC(bytes(8))).decryptor()
         chained = decryptor.update(ciphertext)
     else:
         chained = _decrypt_desx(file_key.key, ciphertext)
@@ -83,7 +85,8 @@ def _decrypt_desx(key: bytes, ciphertext: bytes) -> bytes:
     des_key, outer_whitening, inner_whitening = _expand_desx_key(key)
     block_count = len(ciphertext) // 8
     # 3DES with three equal keys is single DES. The blocks are chained below.
-    des = Cipher(legacy_ciphers.load_triple_des(des_key * 3), modes.ECB()).encryptor()  # noqa: S305
+    with _fips.translate_for_data("DESX"):
+        des = Cipher(legacy_ciphers.load_triple_des(des_key * 3), modes.ECB()).encryptor()  # noqa: S305
 
     blocks = _xor(ciphertext, outer_whitening * block_count)
     blocks = des.update(blocks)

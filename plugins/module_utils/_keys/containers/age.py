@@ -17,7 +17,12 @@ import hashlib
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyUnreadable
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
+    FormatError,
+    KeyUnreadable,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pkcs8
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
 
@@ -55,7 +60,7 @@ def is_encrypted(data: bytes) -> bool:
 
 
 def read_lines(data: bytes) -> list[Line]:
-    """Parse an identity file; raise KeyUnreadable if it is encrypted or in UTF-16."""
+    """Parse an identity file; raise KeyUnreadable if it is encrypted or in UTF-16, or FIPS mode refuses it."""
     if is_encrypted(data):
         raise KeyUnreadable("an encrypted identity file is not supported; decrypt it with age --decrypt")
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
@@ -85,7 +90,11 @@ def build_key(secret: bytes) -> PrivateKey:
     """Return the identity with these 32 bytes. The format has no other use, so it binds the usage."""
     info = pkcs8.PrivateKeyInfo(_X25519, None, der.write(der.OCTET_STRING, secret))
     info = pkcs8.bind_usage(info, "key_agreement")
-    public_key = pkcs8.extract_public_key(info)
+    try:
+        public_key = pkcs8.extract_public_key(info)
+    except AlgorithmUnavailable as error:
+        alternative = "age has no approved key type, so manage this identity on a host that is not in FIPS mode"
+        raise AlgorithmUnavailable(_fips.explain("x25519 keys", alternative), error.algorithm) from error
     facts = KeyFacts(hashlib.sha256(public_key).hexdigest(), "x25519", public_key, info.usage, "age")
     return PrivateKey(pkcs8.encode(info), facts)
 

@@ -10,7 +10,9 @@
 
 from __future__ import annotations
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
     FormatError,
     WrongPassphrase,
     record_missing_library,
@@ -66,7 +68,12 @@ def load_with_cryptography(loader_name: str, data: bytes, passphrase: str | None
     try:
         password = None if passphrase is None else passphrase.encode("utf-8")
         load = getattr(serialization, loader_name)
-        key = load(data, password)
+        if b"DEK-Info:" in data:
+            # FIPS mode refuses MD5 before any passphrase is tried.
+            with _fips.translate("traditional PEM encryption (MD5)", _fips.REENCRYPT, is_input_valid=True):
+                key = load(data, password)
+        else:
+            key = load(data, password)
     except (ValueError, TypeError) as error:
         if passphrase is not None:
             raise WrongPassphrase(_DECRYPTION_FAILED_MESSAGE) from error
@@ -89,6 +96,10 @@ def _decrypt_unknown_scheme(data: bytes, passphrase: str, scheme: str) -> pkcs8.
     try:
         return _decrypt_legacy_scheme(data, passphrase)
     except (WrongPassphrase, UnsupportedAlgorithm) as error:
+        if _fips.is_enabled():
+            raise AlgorithmUnavailable(
+                _fips.explain(scheme, f"if the passphrase is right, {_fips.REENCRYPT}")
+            ) from error
         raise FormatError(
             f"it is encrypted with {scheme}; either this host's cryptography library does not support that, or the "
             "passphrase is wrong. Re-encrypt it with openssl pkcs8 -topk8 -v2 aes256"

@@ -16,6 +16,7 @@ import secrets
 from collections.abc import Callable
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     WrongPassphrase,
@@ -113,7 +114,10 @@ def decrypt(data: bytes, passphrase: str | None, limits: tuple[int, int, int] = 
         raise UnknownScheme(f"the cipher {cipher_oid}")
 
     derive_key = _read_kdf(kdf, _CIPHERS[cipher_oid], limits)
-    key = derive_key(passphrase.encode("utf-8"))
+    password = passphrase.encode("utf-8")
+    kdf_name = "scrypt" if _read_algorithm(kdf)[0] == _SCRYPT else "PBKDF2 with this salt or passphrase"
+    with _fips.translate(kdf_name, _fips.REENCRYPT, is_input_valid=True):
+        key = derive_key(password)
     algorithm = legacy_ciphers.load_triple_des(key) if cipher_oid == _TRIPLE_DES else algorithms.AES(key)
     return _decrypt_cbc(algorithm, iv.expect(der.OCTET_STRING).body, encrypted.expect(der.OCTET_STRING).body)
 
@@ -122,7 +126,8 @@ def _decrypt_cbc(algorithm: Any, iv: bytes, encrypted: bytes) -> bytes:
     """Decrypt in CBC mode and remove the PKCS#7 padding; raise WrongPassphrase if it is invalid."""
     if len(iv) * 8 != algorithm.block_size:
         raise FormatError("the encrypted key's initialisation vector has the wrong size")
-    decryptor = Cipher(algorithm, modes.CBC(iv)).decryptor()
+    with _fips.translate(algorithm.name, _fips.REENCRYPT):
+        decryptor = Cipher(algorithm, modes.CBC(iv)).decryptor()
     unpadder = padding.PKCS7(algorithm.block_size).unpadder()
     try:
         padded = decryptor.update(encrypted) + decryptor.finalize()

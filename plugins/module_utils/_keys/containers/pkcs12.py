@@ -17,7 +17,11 @@ import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongPassphrase
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
+    FormatError,
+    WrongPassphrase,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2, pkcs12_ciphers
 
@@ -184,7 +188,7 @@ class _Reader:
             try:
                 decrypted = decrypt(encrypted, self._passphrase)
                 return der.read_first(decrypted).expect(der.SEQUENCE).whole
-            except (FormatError, WrongPassphrase, ValueError, TypeError, LookupError) as error:
+            except (FormatError, WrongPassphrase, AlgorithmUnavailable, ValueError, TypeError, LookupError) as error:
                 self.failure = _explain_failure(error)
         self.undecrypted_count += 1
         return None
@@ -193,6 +197,8 @@ class _Reader:
 def _explain_failure(error: Exception) -> str:
     if isinstance(error, pbes2.UnknownScheme):
         return f"is encrypted with {error}, which is unsupported"
+    if isinstance(error, AlgorithmUnavailable):
+        return f"cannot be decrypted ({error})"
     if isinstance(error.__cause__, ImportError):
         return "requires pycryptodomex"
     return f"has another password, or more than {_MAX_ITERATIONS} iterations"

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import contextlib
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     WrongPassphrase,
@@ -62,9 +63,10 @@ def decrypt(oid: str, parameters: der.Element, encrypted: bytes, passphrase: str
 def _decrypt_with_cipher(cipher: str, key: bytes, derive: pkcs12_kdf.Derivation, encrypted: bytes) -> bytes:
     """Decrypt with ``3des``, ``rc2`` or ``rc4``, keeping any padding; ``derive`` supplies the IV."""
     if cipher == "3des":
-        decryptor = Cipher(
-            legacy_ciphers.load_triple_des(key), modes.CBC(derive(pkcs12_kdf.IV, _BLOCK_SIZE))
-        ).decryptor()
+        with _fips.translate("3DES", _fips.REENCRYPT):
+            decryptor = Cipher(
+                legacy_ciphers.load_triple_des(key), modes.CBC(derive(pkcs12_kdf.IV, _BLOCK_SIZE))
+            ).decryptor()
         return decryptor.update(encrypted) + decryptor.finalize()
     try:
         from Cryptodome.Cipher import ARC2, ARC4

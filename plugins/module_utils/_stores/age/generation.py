@@ -24,7 +24,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store
     PlannedAction,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files, key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
+    choose_next_protection,
+    path_in_errors,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -125,6 +128,9 @@ class AgeStorage(FileStorage):
         if decision.action == "create" and unsupported and not spec.has_lost_key:
             remedy = offer("remove its item", "remove_item", key=spec.key)
             raise KeyExists(f"{'; '.join(unsupported)}. The file has no identity that can be archived; {remedy}")
+        if decision.action == "create":
+            with path_in_errors(file.path):
+                age.build_key(os.urandom(32))  # FIPS mode refuses it
         if decision.action == "remove":
             file.check_writable()
         elif decision.action != "keep":

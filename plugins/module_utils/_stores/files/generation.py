@@ -38,8 +38,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
     choose_next_protection,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import availability, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
@@ -157,7 +157,7 @@ class FileStorage(GeneratingStore):
         if decision.action == "keep":
             return
         if decision.action in ("create", "replace"):
-            post_quantum.require_library(spec.new_algorithm, spec.key)
+            availability.require(spec.new_algorithm, spec.key)
             _mistaken_secrets.check_new_secret(f"{spec.key}: passphrase", spec.passphrase)
         _require_matching_private_key(decision)
 

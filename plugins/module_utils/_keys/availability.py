@@ -1,0 +1,33 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Check that this machine's library can use a key type, before anything is changed."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME, CURVES, RFC8410_TYPES
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
+
+try:
+    from cryptography.hazmat.primitives.asymmetric import ec
+except ImportError as error:
+    record_missing_library(error)
+
+
+def require(name: str, subject: str = "") -> None:
+    """Raise AlgorithmUnavailable if the library is too old for the named algorithm, or refuses it in FIPS mode.
+
+    Args:
+        subject: The key's location or ID, with which the message begins.
+    """
+    post_quantum.require_library(name, subject)
+    algorithm = BY_NAME.get(name)
+    if algorithm is None or not _fips.is_enabled():
+        return
+    with _fips.translate_for_key(name, subject, is_input_valid=True):
+        if algorithm.oid in CURVES:
+            ec.generate_private_key(algorithm.curve())
+        elif algorithm.oid in RFC8410_TYPES:
+            algorithm.get_key_class("Private").generate()
