@@ -42,6 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     require_libraries,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import selinux_labels
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -61,6 +62,11 @@ class _Module(AnsibleModule):
             super()._log_invocation()
         finally:
             self.params = params
+
+    def find_selinux_type(self, path: str, file_type: int) -> str | None:
+        """Return the type that the SELinux policy gives a path, or None if it has no rule for it."""
+        _user, _role, selinux_type, *_level = self.selinux_default_context(path, file_type)
+        return selinux_type
 
 
 def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyFlowResult], **kwargs: object) -> None:
@@ -83,8 +89,14 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     invocation = {"module_args": _mask_invocation(spec, module.params)}
     relay = json.loads(module.params["relay"]) if module.params["relay"] else None
     task = HostTask(module.params, module.check_mode, module.params["step"], relay, standalone)
-    with _logins.remembered(json.loads(module.params["logins"] or "[]")) as verdicts:
+    find_type = module.find_selinux_type if module.selinux_enabled() else None
+    with (
+        _logins.remembered(json.loads(module.params["logins"] or "[]")) as verdicts,
+        selinux_labels.use_policy(find_type) as label_warnings,
+    ):
         outcome = run_flow(flow, task)
+    for warning in label_warnings.values():
+        module.warn(warning)
     logins = {"logins": list(verdicts.values())} if verdicts else {}
     if isinstance(outcome, dict):
         return module.fail_json(invocation=invocation, **logins, **_remedies.attach(outcome))

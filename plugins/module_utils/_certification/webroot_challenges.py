@@ -12,9 +12,10 @@ from __future__ import annotations
 import contextlib
 import os
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import selinux_labels
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
 _CHALLENGE_DIRECTORY = ".well-known/acme-challenge"
@@ -29,10 +30,12 @@ def publish(webroot: str, challenges: Mapping[str, str]) -> None:
     directory = os.path.join(webroot, _CHALLENGE_DIRECTORY)
     umask = os.umask(0o022)
     try:
-        os.makedirs(directory, 0o755, exist_ok=True)
+        _create_if_missing(os.path.dirname(directory))
+        _create_if_missing(directory)
         for token, key_authorization in challenges.items():
             descriptor, temporary_path = tempfile.mkstemp(dir=directory)
-            with os.fdopen(descriptor, "w", encoding="ascii") as file:
+            with os.fdopen(descriptor, "w", encoding="ascii") as file, _open_directory(directory) as parent:
+                selinux_labels.label_draft(descriptor, parent, token)
                 os.fchmod(descriptor, 0o644)
                 file.write(key_authorization)
             os.replace(temporary_path, os.path.join(directory, token))
@@ -40,6 +43,23 @@ def publish(webroot: str, challenges: Mapping[str, str]) -> None:
         raise explain_error(error, directory) from error
     finally:
         os.umask(umask)
+
+
+def _create_if_missing(path: str) -> None:
+    """Create a directory that all users can read, unless it exists."""
+    if not os.path.isdir(path):
+        with _open_directory(os.path.dirname(path)) as parent, contextlib.suppress(FileExistsError):
+            selinux_labels.create_directory(parent, os.path.basename(path), 0o755)
+
+
+@contextlib.contextmanager
+def _open_directory(path: str) -> Iterator[int]:
+    """Yield a directory's descriptor. Unlike a key's directory, it may be reached through any user's link."""
+    directory = os.open(path, getattr(os, "O_PATH", os.O_RDONLY) | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        yield directory
+    finally:
+        os.close(directory)
 
 
 def withdraw(webroot: str, challenges: Mapping[str, str]) -> None:

@@ -19,7 +19,7 @@ from collections.abc import Iterator, Sequence
 from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files, selinux_labels
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
 _CHUNK_SIZE = 1 << 20
@@ -214,9 +214,10 @@ class FileOutput(HashingOutput):
             raise explain_error(error, self.path) from error
 
     def finish(self) -> FileState:
-        """Flush the file to disk, and return its size, modification time and inode, which renaming does not change."""
+        """Label and flush the file, and return its size, modification time and inode, which renaming keeps."""
         self._flush()
         try:
+            selinux_labels.label_draft(self._descriptor, self._directory, os.path.basename(self.path))
             os.fsync(self._descriptor)
         except OSError as error:
             raise explain_error(error, self.path) from error

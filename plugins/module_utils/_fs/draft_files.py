@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Drafts: files whose content, mode and owner are on disk before they get their name.
+"""Drafts: files whose content, mode, owner and SELinux label are on disk before they get their name.
 
 If the file system supports ``O_TMPFILE``, a draft has no name, so ``kill -9`` leaves nothing. Otherwise, and briefly
 while it replaces another file, it has a hidden temporary name and is locked until it is renamed. The next writer in
@@ -19,7 +19,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_directories
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_directories, selinux_labels
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
 #: Concurrent fsync calls share the journal's commits. In measurements, more than 4 threads gained nothing.
@@ -58,6 +58,7 @@ class Draft:
         self.temporary_name: str | None = None
         self.descriptor = self._create_temporary_file()
         try:
+            selinux_labels.label_draft(self.descriptor, directory, self.name)
             os.fchown(self.descriptor, *owner_ids)
             if file.inherit_attributes:
                 self._inherit_attributes()

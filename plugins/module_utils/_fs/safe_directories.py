@@ -24,6 +24,7 @@ from collections.abc import Collection, Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import selinux_labels
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 _TEMPORARY_NAME = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
@@ -311,7 +312,7 @@ def _create_directory(parent: str, name: str, mode: int) -> None:
         try:
             # A concurrent run may have created the same directory.
             with contextlib.suppress(FileExistsError):
-                os.mkdir(name, mode, dir_fd=directory)
+                selinux_labels.create_directory(directory, name, mode)
                 created = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=directory)
                 with _closing(created):
                     _undo_umask(created, mode)

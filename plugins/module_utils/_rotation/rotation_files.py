@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files, selinux_labels
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import state_files
@@ -296,6 +296,7 @@ def move(path: str, new_path: str) -> None:
         if is_same_file(path, new_path) and _lstat_in_directory(name, source).st_nlink > 1:
             os.unlink(name, dir_fd=source)  # rename(2) would leave both links
         else:
+            selinux_labels.label_before_move(source, name, target, new_name)
             os.rename(name, new_name, src_dir_fd=source, dst_dir_fd=target)
 
 

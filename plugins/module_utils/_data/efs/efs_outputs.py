@@ -143,10 +143,12 @@ def _open_for_appending(path: str) -> int:
     """Open the journal file for appending, creating it and its directory with private permissions if necessary."""
     parent, name = os.path.split(path)
     safe_files.create_private_directory(parent)
+    if not os.path.lexists(path):
+        safe_files.write_new([safe_files.NewFile(path, b"")])
     with safe_directories.open_directory(parent, for_writing=True) as directory:
-        flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
+        flags = os.O_WRONLY | os.O_APPEND | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
         try:
-            return os.open(name, flags, 0o600, dir_fd=directory)
+            return os.open(name, flags, dir_fd=directory)
         except OSError as error:
             raise safe_directories.explain_error(error, path) from error
 

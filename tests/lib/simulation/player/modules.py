@@ -163,6 +163,9 @@ class _ModuleProcess:
         self.params = validated.validated_parameters
         return self
 
+    def selinux_enabled(self) -> bool:
+        return False
+
     def warn(self, warning: str) -> None:
         self.result.setdefault("warnings", []).append(warning)
 
