@@ -28,10 +28,10 @@ _KEY_SIZE = 32
 _NONCE = bytes(12)
 
 
-def generate(state_dir: str, uuid: str) -> NewKey:
+def generate(state_dir: str, uuid: str, algorithm: str = disk_key.X25519) -> NewKey:
     """Generate a disk key, and return it encrypted. This replaces any one-time key of an interrupted run."""
     text = disk_key.generate()
-    facts = disk_key.to_private_key(text).facts
+    facts = disk_key.to_private_key(text, algorithm).facts
     one_time_key = os.urandom(_KEY_SIZE)
     encrypted = AESGCM(one_time_key).encrypt(_NONCE, text, facts.key_id.encode())
 

@@ -16,7 +16,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery imp
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
@@ -36,7 +35,7 @@ class DiskKeyFiles(InstallingStore):
         if existing is None:
             recovered_certificates.check_target(path, item, new_directory)
             return False
-        if key_id_of_private_key(disk_key.derive_key_object(existing.content)) != key_id:
+        if all(key.facts.key_id != key_id for key in disk_key.list_private_keys(existing.content)):
             remedy = offer("move it away, and run again", "move_file", path=path)
             raise KeyExists(f"{path} does not hold the disk key {key_id[:16]}..., and is not overwritten; {remedy}")
         return True

@@ -99,6 +99,7 @@ class ChangeRequest(TypedDict):
 
     changes: list[Change]
     receipts: list[RelayedReceipt]
+    is_controller_fips: bool  # the controller runs in FIPS mode
 
 
 class Outcome(TypedDict, total=False):

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmUnavailable,
     ApprovalMismatch,
@@ -285,13 +286,26 @@ def _decrypt_sealed_key(
 
     if record.wrapping:
         content = _unwrap_for_file(case, record.wrapping, content, session_keys)
-    key = key_file.load(content, None)
-    key_file.validate_and_load(key)
+    key = _load_and_validate(content, record)
     if key.facts.key_id != case.key_id:
         raise WrongKeyRecovered(
             f"record {record.number} is invalid: it decrypts to the key {key.facts.key_id}, not to {case.key_id}"
         )
     return RecoveredKey(key, record, group.name, agent_names, messages, agent_ids=agent_ids)
+
+
+def _load_and_validate(content: bytes, record: Record) -> PrivateKey:
+    """Return a decrypted key, after proving that its key ID follows from its secret."""
+    if locations.is_disk(record.place):
+        # Imported here, because most keys are not disk keys.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key
+
+        carrier = disk_key.load(content)
+        if carrier:
+            return carrier
+    key = key_file.load(content, None)
+    key_file.validate_and_load(key)
+    return key
 
 
 def _unwrap_for_file(

@@ -16,13 +16,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips, _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import key_sealing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key, headers, keyslots, relayed_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Change, DiskItem, Outcome
@@ -77,7 +79,10 @@ def _generate(task: _Task, item: DiskItem, change: Change) -> Outcome:
     keyslots.require_removable(item, volume, change["obsolete"])
     if task.check_mode:
         return Outcome()
-    return Outcome(new_key=relayed_keys.generate(_get_state_dir(task), volume["uuid"]))
+    # The controller's mode counts too, because it challenges the key.
+    is_fips = _fips.is_enabled() or task.read_relay(protocol.GENERATE)["is_controller_fips"]
+    algorithm = disk_key.P256 if is_fips else disk_key.X25519
+    return Outcome(new_key=relayed_keys.generate(_get_state_dir(task), volume["uuid"], algorithm))
 
 
 def _seal(task: _Task) -> SealReply:
@@ -87,9 +92,11 @@ def _seal(task: _Task) -> SealReply:
     sealed = {}
     for key in request["keys"]:
         text = relayed_keys.decrypt(_get_state_dir(task), key)
+        algorithm = identity.read_algorithm_name(canonical.decode_base64(key["public_key"]))
+        carrier = disk_key.to_private_key(text, algorithm)
         sealed[key["key_id"]] = key_sealing.seal_loaded_key(
-            disk_key.to_private_key(text),
-            disk_key.derive_key_object(text),
+            carrier,
+            key_file.validate_and_load(carrier),
             "key_agreement",
             params["key_owner"],
             groups,

@@ -50,6 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
 
 try:
+    from cryptography.exceptions import InternalError, UnsupportedAlgorithm
     from cryptography.hazmat.primitives import hashes
     from cryptography.hazmat.primitives.asymmetric import padding, rsa
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_der_public_key
@@ -168,15 +169,72 @@ def _check_ephemeral_key(handles: tuple[Any, Any]) -> tuple[bytes, str]:
             "file"
         )
 
-    public_key: Any = load_der_public_key(public.public_key)
-    for hash_name, hash_class in (("sha256", hashes.SHA256), ("sha1", hashes.SHA1)):
-        oaep = padding.OAEP(mgf=padding.MGF1(hash_class()), algorithm=hash_class(), label=None)
+    for hash_name in ("sha256", "sha1"):
         with suppress(OpenError):
-            ciphertext = public_key.encrypt(os.urandom(32), oaep)
+            ciphertext = _wrap_test_key(public_handle, public.public_key, hash_name)
             test_key = unwrap_session_key(private_handle, ciphertext, hash_name)
             test_key.destroy()
             return public.public_key, hash_name
     raise TokenError("the token cannot unwrap an AES key with RSA-OAEP, so nothing can be recovered into it")
+
+
+def _wrap_test_key(public_handle: Any, public_key: bytes, hash_name: str) -> bytes:
+    """Return a random AES key, encrypted with RSA-OAEP by this host or, if it refuses the hash, by the token."""
+    ciphertext = _encrypt_if_permitted(os.urandom(32), public_key, hash_name)
+    if ciphertext is not None:
+        return ciphertext
+    template = {**_build_session_key_template(), Attribute.EXTRACTABLE: True}
+    try:
+        key = public_handle.session.generate_key(KeyType.AES, 256, capabilities=MechanismFlag.UNWRAP, template=template)
+        return bytes(public_handle.wrap_key(key, **wrapping.build_oaep_arguments(hash_name)))
+    except PKCS11Error as error:
+        raise _explain_refused_hash("wrap a test key itself", error) from error
+
+
+def _encrypt_if_permitted(secret: bytes, public_key: bytes, hash_name: str) -> bytes | None:
+    """Encrypt an AES key with RSA-OAEP; return None if the library refuses SHA-1, as it may in FIPS mode."""
+    hash_class = {"sha256": hashes.SHA256, "sha1": hashes.SHA1}[hash_name]
+    oaep = padding.OAEP(mgf=padding.MGF1(hash_class()), algorithm=hash_class(), label=None)
+    recipient: Any = load_der_public_key(public_key)
+    try:
+        return bytes(recipient.encrypt(secret, oaep))
+    except (UnsupportedAlgorithm, InternalError, ValueError):
+        if hash_name != "sha1":
+            raise
+        return None
+
+
+def _explain_refused_hash(operation: str, error: Exception) -> TokenError:
+    remedy = offer("request the key for a file, another token, or a host that is not in FIPS mode", "request_again")
+    return TokenError(
+        "the token has no RSA-OAEP with SHA-256, this host refuses RSA-OAEP with SHA-1, as in FIPS mode, and the "
+        f"token cannot {operation} ({get_error_name(error)}); {remedy}"
+    )
+
+
+def import_session_key(ephemeral_key: Any, public_key: bytes, secret: bytes, oaep_hash: str) -> Any:
+    """Put an AES key from this process into the token, and return its handle. The key can only unwrap.
+
+    It is encrypted to the ephemeral key, given as handle and DER public key, since many tokens take no plaintext key.
+    If this host refuses the token's OAEP hash, the key is passed to the token's library directly.
+
+    Raises:
+        OpenError, TokenError: The token does not accept the key.
+    """
+    ciphertext = _encrypt_if_permitted(secret, public_key, oaep_hash)
+    if ciphertext is not None:
+        return unwrap_session_key(ephemeral_key, ciphertext, oaep_hash)
+    template = {
+        **_build_session_key_template(),
+        Attribute.CLASS: ObjectClass.SECRET_KEY,
+        Attribute.KEY_TYPE: KeyType.AES,
+        Attribute.UNWRAP: True,
+        Attribute.VALUE: secret,
+    }
+    try:
+        return ephemeral_key.session.create_object(template)
+    except PKCS11Error as error:
+        raise _explain_refused_hash("import an AES key", error) from error
 
 
 def find_ephemeral_key(token_objects: Iterable[TokenObject], public_key: bytes) -> TokenObject:
@@ -232,7 +290,21 @@ def unwrap_session_key(ephemeral_key: Any, ciphertext: bytes, oaep_hash: str) ->
     Raises:
         OpenError: The session key cannot be unwrapped.
     """
-    template = {
+    try:
+        return ephemeral_key.unwrap_key(
+            ObjectClass.SECRET_KEY,
+            KeyType.AES,
+            ciphertext,
+            **wrapping.build_oaep_arguments(oaep_hash),
+            capabilities=MechanismFlag.UNWRAP,
+            template=_build_session_key_template(),
+        )
+    except PKCS11Error as error:
+        raise OpenError(f"the session key cannot be unwrapped in the token ({get_error_name(error)})") from error
+
+
+def _build_session_key_template() -> dict[Any, Any]:
+    return {
         Attribute.TOKEN: False,
         Attribute.SENSITIVE: True,
         Attribute.EXTRACTABLE: False,
@@ -242,17 +314,6 @@ def unwrap_session_key(ephemeral_key: Any, ciphertext: bytes, oaep_hash: str) ->
         Attribute.VERIFY: False,
         Attribute.WRAP: False,
     }
-    try:
-        return ephemeral_key.unwrap_key(
-            ObjectClass.SECRET_KEY,
-            KeyType.AES,
-            ciphertext,
-            **wrapping.build_oaep_arguments(oaep_hash),
-            capabilities=MechanismFlag.UNWRAP,
-            template=template,
-        )
-    except PKCS11Error as error:
-        raise OpenError(f"the session key cannot be unwrapped in the token ({get_error_name(error)})") from error
 
 
 def unwrap_temporarily(session_key: Any, envelope: Envelope, new: NewKey) -> TokenObject:

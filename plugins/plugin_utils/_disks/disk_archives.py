@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys, key_archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
     FactsReply,
@@ -34,7 +36,14 @@ def describe_planned_key(uuid: str) -> FactsRow:
 def describe_new_key(key: disk_keys.NewKey) -> FactsRow:
     """Return the facts of a disk key that is to be archived."""
     row = describe_planned_key(key["uuid"])
-    return {**row, "key_id": key["key_id"], "algorithm": "x25519", "container": "luks", "public_key": key["public_key"]}
+    algorithm = identity.read_algorithm_name(canonical.decode_base64(key["public_key"]))
+    return {
+        **row,
+        "key_id": key["key_id"],
+        "algorithm": algorithm,
+        "container": "luks",
+        "public_key": key["public_key"],
+    }
 
 
 def describe_enrolled_key(note: SlotNote) -> FactsRow:

@@ -9,8 +9,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import RelayedReceipt
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
@@ -37,7 +39,7 @@ def send(
     if not pending:
         return []
     changes = [state.build_change(disk, keeps_current=step is protocol.REMOVE) for disk in pending]
-    request = protocol.ChangeRequest(changes=changes, receipts=list(receipts))
+    request = protocol.ChangeRequest(changes=changes, receipts=list(receipts), is_controller_fips=_fips.is_enabled())
     outcomes = call(step, request, disks=[disk.item for disk in pending]).relay
 
     with explain_malformed_reply("its disks"):
@@ -67,6 +69,9 @@ def _apply(disk: Disk, outcome: object) -> None:
 def _read_new_key(reported: object, uuid: str) -> protocol.NewKey:
     canonical.check_fields(reported, _NEW_KEY_FIELDS, "a new key")
     key = cast(protocol.NewKey, reported)
-    if key["uuid"] != uuid or canonical.hash_bytes(canonical.decode_base64(key["public_key"])) != key["key_id"]:
+    public_key = canonical.decode_base64(key["public_key"])
+    if key["uuid"] != uuid or canonical.hash_bytes(public_key) != key["key_id"]:
         raise FormatError("a new key does not match its volume or its key ID")
+    if identity.read_algorithm_name(public_key) not in ("x25519", "ec-p256"):
+        raise FormatError("a new key does not have the algorithm of a disk key")
     return key

@@ -149,7 +149,7 @@ def _describe_storage(key: KeyRow) -> str:
 
 
 def _describe_disk_key(key_id: str, volumes: Sequence[DiskKeyRow]) -> CbomObject:
-    """Describe a disk key as the symmetric secret that it is; its X25519 key only identifies it in the archive."""
+    """Describe a disk key as the symmetric secret that it is; its key pair only identifies it in the archive."""
     state = min((volume["state"] for volume in volumes), key=_STATES.index)
     component = _build_key_component("secret-key", key_id, {"id": key_id, "state": state})
     component["description"] = "LUKS recovery key. The volume has only its keyslot."

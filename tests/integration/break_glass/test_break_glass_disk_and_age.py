@@ -41,8 +41,11 @@ def run(*command, stdin=b""):
     return subprocess.run(command, input=stdin, capture_output=True, check=True).stdout
 
 
-def test_a_disk_key_unlocks_its_volume(scene, terminal, tmp_path):
-    key_id, text = archived_disks.add_key({"backend": "sqlite", "path": str(scene.vault_path)}, scene.groups())
+@pytest.mark.parametrize("algorithm", ["x25519", "ec-p256"])
+def test_a_disk_key_unlocks_its_volume(scene, terminal, tmp_path, algorithm):
+    key_id, text = archived_disks.add_key(
+        {"backend": "sqlite", "path": str(scene.vault_path)}, scene.groups(), algorithm=algorithm
+    )
     image = tmp_path / "disk.img"
     luks_images.create(image, text)
 

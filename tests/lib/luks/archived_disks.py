@@ -24,10 +24,11 @@ def archive(vault_options, recovery_groups, key, host, place):
         return story.add_record(vault, new_archives.build_record(sealed, key.facts, host=host, place=place))
 
 
-def add_key(vault_options, recovery_groups, host="db1", uuid=UUID, state=slot_notes.VALID):
+def add_key(vault_options, recovery_groups, host="db1", uuid=UUID, state=slot_notes.VALID, algorithm=disk_key.X25519):
     """Archive a new disk key, with a note unless ``state`` is None. Return its ID and its text."""
     text = disk_key.generate()
-    record = archive(vault_options, recovery_groups, disk_key.to_private_key(text), host, locations.build(uuid))
+    key = disk_key.to_private_key(text, algorithm)
+    record = archive(vault_options, recovery_groups, key, host, locations.build(uuid))
     if state:
         with open_vault(vault_options, False) as vault:
             before = slot_notes.read(vault, [host])[host]

@@ -281,8 +281,9 @@ class TokenTargets(InstallingStore):
         problems = []
         for wrapping in wrapped_key_open.SUPPORTED_WRAPPINGS:
             secret = os.urandom(32)
-            encrypted_key = wrapped_key_open.encrypt_to_token(secret, request.token_key, request.token_key_hash)
-            session_key = unwrapping.unwrap_session_key(ephemeral_key.handle, encrypted_key, request.token_key_hash)
+            session_key = unwrapping.import_session_key(
+                ephemeral_key.handle, request.token_key, secret, request.token_key_hash
+            )
             envelope = Envelope(wrapping, wrapped_key_open.wrap(secret, wrapping, pkcs8))
             try:
                 _test_unwrapping(envelope, session_key, new_key, key_id)

@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import (
     relayed_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DiskError, WrongKeyRecovered
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 
 
 @pytest.fixture(name="item")
@@ -64,9 +65,18 @@ def test_another_key_does_not_pass_the_test_of_a_slot(item):
         keyslots.verify(headers.inspect(item["device"]), disk_key.generate(), "new")
 
 
-def test_a_private_key_carries_only_the_disk_key_whose_hash_it_is():
+@pytest.mark.parametrize("algorithm", disk_key.ALGORITHMS)
+def test_the_library_derives_the_same_public_key(algorithm):
+    for _attempt in range(50):
+        key = disk_key.to_private_key(disk_key.generate(), algorithm)
+        assert key_file.load(key.pkcs8) == disk_key.load(key.pkcs8) == key
+        key_file.validate_and_load(key)
+
+
+@pytest.mark.parametrize("algorithm", disk_key.ALGORITHMS)
+def test_a_private_key_carries_only_the_disk_key_whose_hash_it_is(algorithm):
     text = disk_key.generate()
-    pkcs8 = disk_key.to_private_key(text).pkcs8
+    pkcs8 = disk_key.to_private_key(text, algorithm).pkcs8
     assert disk_key.extract(pkcs8) == text
     with pytest.raises(WrongKeyRecovered):
         disk_key.extract(pkcs8.replace(text, disk_key.generate()))
