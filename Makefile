@@ -270,8 +270,8 @@ run-story:
 	$(step) "the demo's story: oldest ansible-core"
 	@KEYOPS_VENV=$(build)/venv-oldest $(run) tests/tools/stage story demo/run
 
-# 2.17 does not run on Python 3.13, and 2.22 requires it.
-core_python = $(if $(filter 2.17,$(ANSIBLE_CORE)),3.12,3.13)
+# 2.16 and 2.17 do not run on Python 3.13, and 2.22 requires it.
+core_python = $(if $(filter 2.16 2.17,$(ANSIBLE_CORE)),3.12,3.13)
 core_venv = $(build)/venv-core-$(ANSIBLE_CORE)
 
 .PHONY: core

@@ -39,7 +39,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        ansible-core: ["2.17", "2.18", "2.19", "2.20", "2.21", "2.22"]
+        ansible-core: ["2.16", "2.17", "2.18", "2.19", "2.20", "2.21", "2.22"]
     uses: ./.github/workflows/make.yml
     with:
       arguments: core ANSIBLE_CORE=${{ matrix.ansible-core }}

@@ -21,7 +21,7 @@
 - ``find_vars_files`` of the loader applies Ansible's rules for the names of files in group_vars and host_vars.
 - ``split_host_pattern`` and the class of the lookup ``inventory_hostnames`` interpret host patterns.
 
-Signatures vary between ansible-core 2.17 and 2.22, so the overrides pass on any further arguments and return values.
+Signatures vary between ansible-core 2.16 and 2.22, so the overrides pass on any further arguments and return values.
 Other files use only a plugin's ``_templar`` and ``_loader``. On hosts, module_utils/_module.py has this file's role.
 """
 

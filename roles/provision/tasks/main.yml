@@ -16,7 +16,7 @@
       when: not (__keyops_prepares | bool)
   always:
     - name: Run the steps that require further tasks
-      # For each import in that file, ansible-core 2.17 evaluates this name again, without the host's results.
+      # For each import in that file, an older ansible-core evaluates this name again, without the host's results.
       ansible.builtin.include_tasks: >-
         {{ 'rest.yml' if __keyops_provisioned is undefined or lookup('ansible.builtin.vars', '__keyops_is_unfinished') | bool else 'services.yml' }}
       when: __keyops_is_unfinished | bool or __keyops_provisioned.services_outdated | default(false)

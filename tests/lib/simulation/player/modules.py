@@ -89,7 +89,7 @@ def _run_action(call: Call) -> dict:
         ignore_unreachable=False,
         _parent=play,
     )
-    action = load_action(call.action.rpartition(".")[2])(task, _CONNECTION, None, _LOADER, _Templar())
+    action = load_action(call.action.rpartition(".")[2])(task, _CONNECTION, None, _LOADER, _Templar(), None)
     displayed: list[str] = []
     action._display = SimpleNamespace(warning=displayed.append, display=displayed.append)
     action.run_module = functools.partial(_run_on_host, call, task)
