@@ -6,7 +6,13 @@
 - name: Record the failure
   ansible.builtin.set_fact:
     __keyops_host_failure: >-
-      {{ 'See the error above.' if ansible_failed_task.no_log | default(false) else ansible_failed_result.msg | default('See the error above.') }}
+      {{ 'See the error above.' if ansible_failed_task.no_log | default(false) else __keyops_cause }}
     __keyops_host_error:
       error_class: "{{ ansible_failed_result.error_class | default('') }}"
       remedies: "{{ [] if ansible_failed_task.no_log | default(false) else ansible_failed_result.remedies | default([]) }}"
+  vars:
+    # If sudo refuses one of Ansible's own modules, the message lacks the reason.
+    __keyops_cause: >-
+      {{ "sudo's setting requiretty refuses pipelined modules. End sudoers with the line 'Defaults:ACCOUNT !requiretty'."
+         if 'must have a tty to run sudo' in ansible_failed_result.module_stderr | default('')
+         else ansible_failed_result.msg | default('See the error above.') }}

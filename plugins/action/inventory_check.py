@@ -32,6 +32,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import host_preparation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import job_artifact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import inventory_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.inventory_check import Host
@@ -62,6 +64,10 @@ class ActionModule(LifecycleAction):
             return {"changed": False, "results": []}
         if repeated_failures.REQUEST in self._variables:
             return repeated_failures.join(evaluate(self._templar, self._variables, repeated_failures.REQUEST) or [])
+        if host_preparation.REQUEST in self._variables:
+            request = evaluate(self._templar, self._variables, host_preparation.REQUEST)
+            scope = VariableScope(self._templar, fact_names.mark(self._templar, self._variables))
+            return host_preparation.run(request, task.host, scope)
         if self._variables.get(inventory_check.VALIDATES):
             written = ((name, read_host_variables(name, self._variables)) for name in task.hosts)
             return inventory_check.validate(written, self._templar, self._variables)

@@ -122,6 +122,8 @@ class ProvisionRequest(TypedDict, total=False):
     presealing: Presealing
     #: The locations on tokens whose keys this task archives next. No key is generated there that cannot be archived.
     to_archive: list[str]
+    #: The locations whose keys this task archives next with secret sharing. None is generated without its library.
+    to_split: list[str]
 
 
 class ProvisionReply(TypedDict, total=False):

@@ -21,6 +21,13 @@ except ImportError:
 BLOCK_SIZE = 16
 
 
+def require_library(subject: str) -> None:
+    """Raise MissingLibrary, before the key ``subject`` is generated, if Cryptodome is missing."""
+    if Shamir is None:
+        cause = MissingLibrary(["Cryptodome"])
+        raise MissingLibrary(f"{subject} was not generated, because it could not be archived. {cause}")
+
+
 def split(kek: bytes, threshold: int, agents: int) -> tuple[tuple[str, ...], ...]:
     """Split a 32-byte key into Shamir shares, and return each agent's share as lines of text.
 

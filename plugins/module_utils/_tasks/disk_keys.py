@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Rec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Change, DiskItem, Outcome
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import SealReply
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import shares_split
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
 
 _Task = HostTask[protocol.Options]
@@ -76,6 +77,8 @@ def _change_volumes(task: _Task, work: _Work) -> FlowResult[list[Outcome], None]
 def _generate(task: _Task, item: DiskItem, change: Change) -> Outcome:
     volume = keyslots.require_volume(item["device"], change["uuid"])
     keyslots.require_room(volume)
+    if any(group["threshold"] > 1 for group in task.params["recovery_groups"] or ()):
+        shares_split.require_library(f"The key of {item['device']}")
     keyslots.require_removable(item, volume, change["obsolete"])
     if task.check_mode:
         return Outcome()

@@ -116,6 +116,7 @@ def _provision(
     if question is not None:
         rows = [key_report.report_unchanged(decision) for decision in decisions]
         return FlowResult(False, rows, relay=question)
+    _require_secret_sharing(decisions, set(request.get("to_split", ())))
     question = _ask_for_confirmation(decisions, task.step, request)  # 4
     if question is not None:
         return FlowResult(False, _report_pending(decisions, request), relay=question)
@@ -150,6 +151,16 @@ def _provision(
         if certificates:
             reply["certificates"] = certificates
     return replace(key_report.build_result(outcomes, warnings), relay=reply or None)
+
+
+def _require_secret_sharing(decisions: Sequence[PlannedAction], locations: Collection[str]) -> None:
+    """Raise MissingLibrary if a key would be generated at one of these locations, and could then not be archived."""
+    for decision in decisions:
+        if decision.action in ("create", "replace") and decision.spec.key in locations:
+            # Not at the top: it loads Cryptodome, which a run without new keys does not need.
+            from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import shares_split
+
+            shares_split.require_library(decision.spec.key)
 
 
 def _find_namesakes(specs: Sequence[KeySpec], stores: _Stores, declared: Collection[str]) -> list[str]:

@@ -47,7 +47,7 @@ from ansible.plugins.lookup import inventory_hostnames
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown, HostError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output, sudo_settings
 
 _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
 #: The only member of an option that could not be evaluated.
@@ -94,6 +94,9 @@ class ModuleRunner(ActionBase):
                 "this ansible-core release is unsupported by keyops.lifecycle, so the host's reply was discarded; "
                 "install a supported release (docs/reference/supported.md)"
             )
+        refusal = sudo_settings.explain_failure(result) if result.get("failed") else None
+        if refusal:
+            return {"failed": True, "msg": refusal}
         ansible_warnings = result.pop("warnings", None) or []
         warnings = [_get_warning_text(warning) for warning in ansible_warnings] + filtered[-1]
         if warnings:

@@ -20,6 +20,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys as protocol
@@ -222,7 +223,8 @@ def _enrol(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk]) -> list[
     if not host.check_mode:
         _require_writable_vault(host)
 
-    ready = slot_changes.send(host.connection.call, protocol.GENERATE, state, disks)  # 3
+    call = partial(host.connection.call, recovery_groups=job.settings["recovery_groups"])
+    ready = slot_changes.send(call, protocol.GENERATE, state, disks)  # 3
     if ready and not host.check_mode:
         _archive_and_add(job, state, ready)
     for disk in ready:

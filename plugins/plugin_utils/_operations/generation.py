@@ -98,6 +98,7 @@ class Generation(KeyJob[protocol.KeyItem]):
         knows_namesakes: ``placement`` has the keys' locations on the other attached tokens with the same label.
         presealing: How the host seals the keys that it generates in memory.
         to_archive: The locations on tokens whose keys the task archives next.
+        to_split: The locations whose keys the task archives next with secret sharing.
     """
 
     recovery_groups: Sequence[Any]
@@ -109,6 +110,7 @@ class Generation(KeyJob[protocol.KeyItem]):
     knows_namesakes: bool = False
     presealing: Presealing | None = field(default=None, repr=False)
     to_archive: Collection[str] = ()
+    to_split: Collection[str] = ()
 
 
 class _NamesakesFound(Exception):
@@ -368,6 +370,8 @@ def _call_host(
         relay = {**relay, "presealing": job.presealing}
     if job.to_archive:
         relay = {**relay, "to_archive": list(job.to_archive)}
+    if job.to_split:
+        relay = {**relay, "to_split": list(job.to_split)}
     if job.occasion != "request":
         relay = {**relay, "occasion": job.occasion}
     if host.vault is None:

@@ -25,6 +25,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import MissingLibrary
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
     csr,
@@ -191,6 +192,11 @@ class ProvisioningPass:
 
     def _generate(self, unarchivable: Mapping[str, str], fatal: ErrorClasses) -> Isolated[Outcome[private_key.Row]]:
         groups = self._settings.archiving["recovery_groups"] or []
+        to_split = []
+        if any(group["threshold"] > 1 for group in groups):
+            to_split = [item["key"] for item in self._items["key_archive"]]
+        if 0 < len(to_split) < len(self._items["private_key"]):  # the other keys need one library less
+            fatal = tuple(error_class for error_class in fatal if error_class is not MissingLibrary)
 
         def generate(items: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:
             job = generation.Generation(
@@ -201,6 +207,7 @@ class ProvisioningPass:
                 unarchivable,
                 presealing=self._plan_presealing(items),
                 to_archive=self._list_token_keys_to_archive(),
+                to_split=to_split,
             )
             return generation.generate(job)
 

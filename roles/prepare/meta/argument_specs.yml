@@ -7,6 +7,9 @@ argument_specs:
     short_description: Install what the modules need on a host
     description:
       - Installs the Python libraries that the collection's modules need, from the distribution's packages.
+      - If the distribution lacks pycryptodomex, a host that archives keys gets its wheel in a virtual environment. Other hosts
+        do not fail for it, and get the wheel only if C(keyops_wheels) or C(keyops_package_index) is set.
+      - It warns if sudo records the input of the modules, or requires a terminal.
       - On a host with tokens, it also installs C(keyops_token_packages) (SoftHSM2 by default), and creates a virtual environment
         with python-pkcs11, which Debian does not package. Set C(ansible_python_interpreter) of these hosts to the Python of that
         environment.
@@ -78,8 +81,8 @@ argument_specs:
         description:
           - Directory on the controller with wheels, for hosts without access to a package index. It is copied to the host, and
             pip uses no index.
-          - "Fill it with C(pip download --only-binary :all: --no-deps --python-version 3.11 python-pkcs11)."
-          - For post-quantum keys, download C('cryptography>=50,<52') in the same way, but without C(--no-deps).
+          - "Fill it with C(pip download --only-binary :all: --python-version 3.11 pycryptodomex python-pkcs11)."
+          - For post-quantum keys, download C('cryptography>=50,<52') in the same way.
         type: path
       keyops_package_index:
         description: URL of the package index for pip on the hosts. The default is pip's own configuration.

@@ -7,11 +7,11 @@
   vars:
     __keyops_to_install: "{{ (__keyops_libraries + __keyops_environment_packages) | unique }}"
 
-- name: Create a virtual environment with access to the system's packages
-  ansible.builtin.command:
-    argv: ["{{ keyops_system_python }}", -m, venv, --system-site-packages, "{{ __keyops_token_venv }}"]
-    creates: "{{ keyops_token_python }}"
-  become: true
+- name: Create the virtual environment
+  ansible.builtin.import_tasks: venv.yml
+
+- name: Provide secret sharing
+  ansible.builtin.include_tasks: secret_sharing.yml
 
 # This is only a probe: its error decides whether the next task installs anything.
 - name: Check whether python-pkcs11 is installed

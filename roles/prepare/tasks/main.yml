@@ -8,6 +8,11 @@
     only_if_strict: true
   run_once: true
 
+# A fact, because the tasks that create the environment override the interpreter.
+- name: Note whether the inventory names the virtual environment's interpreter
+  ansible.builtin.set_fact:
+    __keyops_names_environment: "{{ __keyops_runs_in_environment | bool and __keyops_module_python != keyops_system_python }}"
+
 # If it can, no virtual environment is needed. That environment itself may not exist yet, and is probed later.
 - name: Check whether the modules' Python interpreter can generate post-quantum keys
   ansible.builtin.command:
@@ -22,6 +27,10 @@
   ansible.builtin.include_tasks: packages.yml
   vars:
     __keyops_to_install: "{{ __keyops_libraries }}"
+  when: not __keyops_needs_environment | bool
+
+- name: Provide secret sharing on such a host
+  ansible.builtin.include_tasks: secret_sharing.yml
   when: not __keyops_needs_environment | bool
 
 # This creates the Python environment in which the modules run on such a host, so it uses the system's Python.

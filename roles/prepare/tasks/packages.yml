@@ -2,6 +2,24 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
+# Only root may list another account's settings. Without sudo, the output is empty.
+- name: List the settings of sudo for the account
+  ansible.builtin.command:
+    argv: [/bin/sh, -c, 'account=$(printenv SUDO_USER) && [ "$(id -u)" = 0 ] && LC_ALL=C sudo -n -l -U "$account"']
+  become: true
+  register: __keyops_sudo
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
+- name: Check the settings of sudo
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_preparation:
+      sudo:
+        stdout: "{{ __keyops_sudo.stdout | default('') }}"
+        module_stderr: "{{ __keyops_sudo.module_stderr | default('') }}"
+
 - name: Detect the package manager and Python
   ansible.builtin.setup:
     gather_subset: ["!all", "!min", pkg_mgr, python]  # not the environment, which may hold a credential
@@ -34,13 +52,11 @@
 # A host may have several Python installations, and Ansible may have discovered one that the packages are not for.
 - name: Check that the modules' Python interpreter can import the libraries
   ansible.builtin.command:
-    argv: ["{{ ansible_facts.python.executable }}", -c, "import {{ __keyops_needed }}"]
+    argv: ["{{ ansible_facts.python.executable }}", -c, import cryptography]
   register: __keyops_imported
   changed_when: false
   failed_when: false
   when: not ansible_check_mode
-  vars:
-    __keyops_needed: "cryptography{{ '' if keyops_packages is defined else ', Cryptodome' }}"
 
 - name: Fail if the interpreter cannot import the libraries
   ansible.builtin.fail:

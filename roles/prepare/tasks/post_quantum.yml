@@ -28,6 +28,5 @@
       ansible.builtin.fail:
         msg: >-
           Post-quantum keys need {{ __keyops_post_quantum_library }} in {{ __keyops_token_venv }}:
-          {{ ansible_failed_result.stderr_lines | default([]) | last | default(ansible_failed_result.msg) }}.
-          Set keyops_package_index to an index with PyPI's wheels, or keyops_wheels to a directory with those of
-          cryptography and its dependencies. To continue without them, set keyops_post_quantum to false.
+          {{ ansible_failed_result.stderr_lines | default([]) | last | default(ansible_failed_result.msg) | trim('.') }}.
+          Only PyPI's wheels are known to have the algorithms. To continue without them, set keyops_post_quantum to false.

@@ -2,14 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# By package manager: the distribution's names of the libraries, and the remedy if it cannot find them.
+# By package manager: the distribution's names of cryptography and pycryptodomex, in this order, and the remedy if it cannot find them.
 __keyops_distributions:
   apt:
     packages: [python3-cryptography, python3-pycryptodome]  # this package provides the namespace Cryptodome
     remedy: The host's package lists may be missing or outdated; run apt-get update.
   dnf: &dnf
     packages: [python3-cryptography, python3-pycryptodomex]
-    remedy: On RHEL and its derivatives, python3-pycryptodomex is in EPEL, which must be enabled (package epel-release).
+    remedy: On RHEL and its derivatives, BaseOS and AppStream must be enabled, and python3-pycryptodomex is only in EPEL.
   dnf5: *dnf
   zypper:
     packages:
@@ -26,7 +26,10 @@ __keyops_distributions:
 
 # openSUSE and SLES have the libraries once for each Python.
 __keyops_python_version: "{{ ansible_facts.python.version.major }}{{ ansible_facts.python.version.minor }}"
-__keyops_libraries: "{{ keyops_packages | default(__keyops_distributions[ansible_facts.pkg_mgr].packages) }}"
+__keyops_libraries: "{{ keyops_packages | default(__keyops_distributions[ansible_facts.pkg_mgr].packages[:1]) }}"
+__keyops_sharing_package: "{{ __keyops_distributions[ansible_facts.pkg_mgr].packages[1] }}"
+__keyops_sharing_library: pycryptodomex>=3.11,<4
+__keyops_sharing_probe: import Cryptodome.Protocol.SecretSharing
 # Debian's package cryptsetup would also change how the host boots.
 __keyops_cryptsetup: "{{ 'cryptsetup-bin' if ansible_facts.pkg_mgr == 'apt' else 'cryptsetup' }}"
 # keyops_disks without evaluating its credentials. Tasks read only this variable.
@@ -48,7 +51,15 @@ __keyops_module_python: >-
      if ansible_python_interpreter | default('auto') is match('auto') else ansible_python_interpreter }}
 __keyops_runs_in_environment: "{{ __keyops_module_python | dirname == keyops_token_python | dirname }}"
 __keyops_needs_new_cryptography: "{{ keyops_post_quantum | bool and __keyops_module_probe.rc | default(1) != 0 }}"
-__keyops_needs_environment: "{{ keyops_has_tokens | bool or __keyops_needs_new_cryptography | bool }}"
+__keyops_needs_environment: "{{ keyops_has_tokens | bool or __keyops_needs_new_cryptography | bool or __keyops_names_environment | bool }}"
+# Under a stricter umask, only root could use the virtual environment.
+__keyops_with_public_umask: [/bin/sh, -c, 'umask 022 && exec "$@"', sh]
+
+# A play with its own list of packages may install the library later.
+__keyops_requires_sharing: "{{ __keyops_needs.needs_secret_sharing and keyops_packages is not defined }}"
+# A host that can do without the library does not contact PyPI unasked.
+__keyops_tries_sharing_wheel: "{{ __keyops_requires_sharing | bool or keyops_wheels | default('') != '' or keyops_package_index is defined }}"
+__keyops_sharing_absence: pycryptodomex is not installed, so this host cannot archive or recover keys with a threshold of 2 or more.
 
 __keyops_post_quantum_library: cryptography>=50,<52
 # The modules can be imported even if the library's OpenSSL lacks the algorithms. The keys are discarded.

@@ -44,6 +44,8 @@ POST_QUANTUM = {
 }
 #: It runs modules, but fails the probe and has no pip.
 OLD_PYTHON = "{{ inventory_dir }}/old-python"
+#: It lacks pycryptodomex, whose package the other hosts therefore do not ask for.
+BARE_PYTHON = "{{ inventory_dir }}/bare-python"
 WITH_OLD_PYTHON = {**POST_QUANTUM, "ansible_python_interpreter": OLD_PYTHON}
 #: The role schedule, as far as its packages: the missing one ends it before it installs anything.
 JOBS = {
@@ -61,13 +63,17 @@ TIMERS = {
 HOSTS: dict[str, tuple[str, dict, list[str] | str]] = {
     # A value of the command line is a text: "false" means false.
     # keyops_efs is accepted, and nothing more is needed.
-    "zypper": ("zypper", {"keyops_efs": "yes", "keyops_has_tokens": "false"}, LIBRARIES["zypper"]),
-    "tokens": ("apk", TOKENS, [*LIBRARIES["apk"], "softhsm", "opensc"]),
-    "new-library": ("apt", POST_QUANTUM, LIBRARIES["apt"]),
+    "zypper": (
+        "zypper",
+        {"keyops_efs": "yes", "keyops_has_tokens": "false", "python": BARE_PYTHON},
+        LIBRARIES["zypper"],
+    ),
+    "tokens": ("apk", TOKENS, ["py3-cryptography", "softhsm", "opensc"]),
+    "new-library": ("apt", POST_QUANTUM, ["python3-cryptography"]),
     "old-library": (
         "apt",
         {**WITH_OLD_PYTHON, "keyops_token_python": sys.executable},
-        [*LIBRARIES["apt"], "python3-venv"],
+        ["python3-cryptography", "python3-venv"],
     ),
     "no-wheel": ("dnf", {**WITH_OLD_PYTHON, "keyops_token_python": OLD_PYTHON}, "Set keyops_package_index"),
     "cron": ("dnf", JOBS, "no package absent"),
@@ -90,6 +96,8 @@ def played(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[dict]]:
     (folder / "systemd-analyze").chmod(0o700)
     (folder / "old-python").write_text(f'#!/bin/sh\n[ $# -lt 2 ] && exec {sys.executable} "$@"\n')
     (folder / "old-python").chmod(0o700)
+    (folder / "bare-python").write_text('#!/bin/sh\ncase "$*" in *Cryptodome*) exit 1; esac\n')
+    (folder / "bare-python").chmod(0o700)
     common = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable, "ansible_become": False}
     hosts = {}
     for name, (manager, variables, _expected) in HOSTS.items():
@@ -127,7 +135,7 @@ def test_packages(played: dict[str, list[dict]], name: str) -> None:
         assert last["failed"] and expected in last["msg"], last
         return
     assert not last["failed"], last
-    assert [result["asked"] for result in played[name] if "asked" in result] == [expected]
+    assert [package for result in played[name] for package in result.get("asked", ())] == expected
 
 
 def test_the_other_distributions_names() -> None:
