@@ -23,6 +23,7 @@ from simulation.player.runs import Run
 from simulation.player.templating import COLLECTION
 from simulation.vault_reader import VaultContents
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import shares_split
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import released_disk_keys, slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -123,6 +124,16 @@ def test_a_repeated_run_calls_the_host_once(world, playbook, key_names):
     counter = mock.Mock()
     assert playbooks.play(replace(world.build_site(), before_call=counter), Run(playbook)).succeeded
     assert counter.call_count == 1
+
+
+def test_no_key_is_generated_without_the_library_that_archives_it(world, monkeypatch):
+    server = Server(world)
+    monkeypatch.setattr(shares_split, "Shamir", None)
+    for check_mode in (True, False):
+        assert (
+            "was not generated" in playbooks.play(world.build_site(), Run("provision", check_mode=check_mode)).message
+        )
+    assert luks_images.list_slots(server.image) == [0]
 
 
 def change_key(server):

@@ -10,6 +10,7 @@ import pytest
 from simulation.player import modules, playbooks
 from simulation.player.runs import Run
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import shares_split
 
 
@@ -35,7 +36,7 @@ def test_only_the_key_to_archive_is_refused(simulation, monkeypatch, options):
     assert playbooks.play(simulation.world.build_site(), Run("provision")).succeeded
     before = {path: path.read_bytes() for path in host.keys_dir.glob("mail*")}
     simulation.world.clock.advance(days=2)
-    refuse("rotate", keyops_rotate_keys=[str(mail)])
+    refuse("rotate", keyops_rotate_before=f"{times.now().date()}T00:00:00Z")
     assert {path: path.read_bytes() for path in host.keys_dir.glob("mail*")} == before
 
 
