@@ -183,8 +183,8 @@ fleet-tree:
 
 # A test unpacks the library that it needs itself, so `make test-system` never asks Debian sid for Nitrokey's.
 .PHONY: vendor-libraries
-vendor-libraries: ## Unpack the PKCS11 libraries of YubiHSM and NetHSM in .build/vendors/ anew, and print their paths
-	@rm -rf $(build)/vendors
+vendor-libraries: ## Unpack the PKCS11 libraries of YubiHSM and NetHSM, and the FIPS provider, in .build/vendors/ anew
+	@rm -rf $(build)/vendors $(build)/fips
 	@for name in yubihsm nethsm fips; do tests/tools/vendor-library $$name; done
 
 .PHONY: components

@@ -157,7 +157,7 @@ results:
         - V(sound) if the archived key is present and intact. V(lost) if there is no key.
         - V(other) if a different key is present. V(unreadable) if the file or object cannot be read as an intact key.
         - A token that no location in O(keys) or O(places) names is not inspected, and its keys are V(unreadable).
-        - V(unsupported) if a post-quantum key is present, and the host's cryptography is too old to read it.
+        - V(unsupported) if a key is present, and the host's cryptography is too old for it or refuses it in FIPS mode.
         - V(unknown) if the vault has no key that this host archived from this location.
       type: str
       returned: always

@@ -91,7 +91,7 @@ def path_in_errors(path: str) -> Iterator[None]:
     try:
         yield
     except KeyUnreadable as error:
-        raise type(error)(f"{path}: {error}") from error
+        raise type(error)(f"{path}: {error}", error.algorithm) from error
 
 
 def read_mode(text: str) -> int:

@@ -12,6 +12,7 @@ import hashlib
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     KeyUnreadable,
@@ -77,6 +78,11 @@ def load_with_quick_check(key: PrivateKey) -> Any:
     The RSA primality test is skipped where possible: it takes as long as decrypting a hundred mails, and a key that
     would fail it decrypts nothing. The result is never archived or written.
     """
+    if key.facts.algorithm.startswith("rsa-") and _fips.is_enabled():
+        # The other checks encrypt. FIPS mode refuses that for a small key, with which it still decrypts.
+        key_file.read_facts(key.pkcs8, check_match=True)
+        return key_file.to_cryptography(key)
+
     try:
         info = pkcs8.parse(key.pkcs8)
         without_attributes = pkcs8.encode(replace(info, attributes=()))

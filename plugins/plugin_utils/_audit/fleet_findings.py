@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     HostSurvey,
     ObservedCertificate,
     ObservedKey,
+    UnreadableKey,
 )
 
 #: The most locations that a finding about copies lists.
@@ -67,10 +68,13 @@ def _collect_key_ids(hosts: Sequence[HostSurvey]) -> set[str]:
 
 
 def _collect_unidentified_algorithms(hosts: Sequence[HostSurvey]) -> set[str]:
-    """Return the algorithms of the post-quantum keys whose key ID is unknown."""
+    """Return the algorithms of the keys whose key ID their host cannot compute."""
     algorithms: set[str] = set()
     for host in hosts:
-        algorithms.update(key.algorithm for key in host.keys if key.algorithm and key.is_unsupported)
+        for key in host.keys:
+            needs_library = isinstance(key, UnreadableKey) and key.needs_library
+            if key.algorithm and (key.is_unsupported or needs_library):
+                algorithms.add(key.algorithm)
     return algorithms
 
 

@@ -53,6 +53,10 @@ _UNREADABLE = {
     AGE_EMBEDDED: _AGE_UNREADABLE,
     TSS2: "If the program that uses it still works, accept this finding.",
 }
+_REFUSED = (
+    "Follow the advice in the details. Until then, the key cannot be archived, or matched with certificates and other "
+    "keys. If it must stay on this host, accept this finding."
+)
 _UNSUPPORTED = (
     "Follow the advice in the details. Until then, the key cannot be archived, or matched with certificates and other "
     f"keys. Check that it is not a copy of a managed or stolen key: {KEY_ID_BY_HAND}. If it is no such copy, keep the "
@@ -140,6 +144,8 @@ def _describe_presence(host: HostSurvey, absent: Sequence[str]) -> Presence:
 def _report_unreadable(key: UnreadableKey) -> Finding:
     detail = key.error or "its public key cannot be read without a passphrase"
     remedy = _UNSUPPORTED if key.is_unsupported else _UNREADABLE.get(key.container or "", "")
+    if key.needs_library and not key.is_unsupported:
+        remedy = _REFUSED
     return Finding(finding_kinds.KEY_UNREADABLE, key.host, key.location, detail=detail, remedy=remedy)
 
 

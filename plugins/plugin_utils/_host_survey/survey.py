@@ -212,7 +212,7 @@ class UnreadableKey(ObservedKey):
     """A key that exists but has no ID, so that it may be any key.
 
     Attributes:
-        needs_library: Whether the cause is the host's old library, and not the key.
+        needs_library: Whether the cause is the host's old library or FIPS mode, and not the key.
     """
 
     needs_library: bool = False

@@ -186,5 +186,7 @@ def list_unchecked(fleet: FleetCopies) -> Iterator[str]:
             elif location.is_unsupported:
                 advice = f"First check that it is not a stolen key: {KEY_ID_BY_HAND}"
                 yield f"{host}:{location.location}: {advice}. The host reports: {location.problem}"
+            elif location.needs_library:
+                yield f"{host}:{location.problem}"
             else:
                 yield f"{host}:{location.location}: encrypted or unreadable"

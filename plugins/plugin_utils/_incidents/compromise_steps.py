@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
@@ -84,15 +85,32 @@ def list_for_failures(hosts: Collection[str]) -> Iterator[str]:
         yield offer(f"Fix the failure on {join_first(list(hosts), _MAX_NAMED_HOSTS)}, and run this again.", "repeat")
 
 
-def list_for_old_libraries(fleet: FleetCopies) -> list[str]:
-    """Return a step for each host that has post-quantum keys, but cannot tell whether one of them is stolen."""
+def list_for_unavailable_algorithms(fleet: FleetCopies, stolen_algorithms: Collection[str] | None) -> list[str]:
+    """Return a step for each host whose library cannot identify a key that may be stolen.
+
+    ``stolen_algorithms`` is None if the algorithm of a stolen key is unknown.
+    """
     steps = []
     for host, copies in fleet.items():
-        if copies.needing_library:
-            problem = copies.needing_library[0].problem
+        suspects = [key for key in copies.needing_library if _may_be_stolen(key, stolen_algorithms)]
+        if suspects:
+            problem = suspects[0].problem
+            if suspects[0].algorithm and not is_post_quantum(suspects[0].algorithm):
+                problem += ". Move the file to such a host of the inventory, where it can be identified"
             repeat = offer("Then run this again", "repeat")
             steps.append(f"{host} may have the stolen key, but cannot identify {problem}. {repeat}.")
     return steps
+
+
+def _may_be_stolen(key: UnreadableKey, stolen_algorithms: Collection[str] | None) -> bool:
+    """Return whether a key that its host's library cannot identify keeps an incident open."""
+    if stolen_algorithms is None:
+        return True
+    if key.algorithm is None:  # FIPS mode refuses its encryption, so it counts as any encrypted key does
+        return key.is_named or any(map(is_post_quantum, stolen_algorithms))
+    if is_post_quantum(key.algorithm):
+        return any(map(is_post_quantum, stolen_algorithms))
+    return key.algorithm in stolen_algorithms
 
 
 def list_for_unreadable_keys(fleet: FleetCopies) -> Iterator[str]:

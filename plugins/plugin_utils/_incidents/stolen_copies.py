@@ -31,7 +31,7 @@ class HostCopies:
         problem: Why the host must be searched again, or None.
         unseen_in_use: The keys in ``keyops_keys`` that the host must be enabled to read. Any of them may be stolen,
             because the vault does not know every location of a signing key.
-        needing_library: The keys that need a newer library, if a stolen key may be post-quantum.
+        needing_library: The keys that the host's library is too old for, or refuses in FIPS mode.
         unchecked: Everything that may hold a stolen key, including the last two. The report lists it.
     """
 

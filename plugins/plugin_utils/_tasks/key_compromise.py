@@ -23,7 +23,6 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
@@ -466,9 +465,9 @@ def _list_remaining_steps(
     steps += compromise_steps.list_for_hosts(copies, _find_left_out(task, copies), _find_only_copies(survey, copies))
     steps += compromise_steps.list_for_failures(_read_failures(task, copies))
     steps += compromise_steps.list_for_unreadable_keys(copies)
-    upgrades = compromise_steps.list_for_old_libraries(copies)
-    if upgrades and (unknown or _has_post_quantum_key(task, survey, key_ids)):
-        steps += upgrades
+    if any(host_copies.needing_library for host_copies in copies.values()):
+        algorithms = None if unknown else _collect_algorithms(task, survey, key_ids, copies)
+        steps += compromise_steps.list_for_unavailable_algorithms(copies, algorithms)
 
     compromised_agents = []
     for agent in survey.roster.agents:
@@ -487,15 +486,18 @@ def _list_remaining_steps(
     return steps
 
 
-def _has_post_quantum_key(task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str]) -> bool:
-    """Return whether the signing register, the archive or a certificate shows one of these keys to be post-quantum."""
+def _collect_algorithms(
+    task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], copies: FleetCopies
+) -> set[str]:
+    """Return the algorithms that the signing register, the archive, certificates and hosts show for these keys."""
     algorithms = signing_register.read_claimed_algorithms(task.vault, key_ids)
     for key_id in key_ids & survey.keys.keys():
         algorithms.update(record.algorithm for record in survey.keys[key_id].key.revisions)
     for certificate in key_notes.read_certificates(task.vault, key_ids):
         public_key = identity.public_key_of_certificate(certificate.der)
         algorithms.add(identity.read_algorithm_name(public_key))
-    return any(map(is_post_quantum, algorithms))
+    found = stolen_copies.list_in_use(copies) + stolen_copies.list_others(copies)
+    return algorithms | {key.algorithm for key in found if key.algorithm}
 
 
 def _find_only_copies(survey: Survey, copies: FleetCopies) -> set[str]:

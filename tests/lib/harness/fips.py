@@ -15,5 +15,6 @@ from harness import prerequisites
 @functools.cache
 def interpreter() -> str:
     """Return the path of a Python in FIPS mode, for ``ansible_python_interpreter``."""
+    prerequisites.require("debian-mirror", "python3-cryptography")
     command = [str(prerequisites.CHECKOUT / "tests/tools/fips-python")]
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()

@@ -17,7 +17,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     NotSearched,
     UnreadableKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import retiring_keys, stolen_copies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
+    compromise_steps,
+    retiring_keys,
+    stolen_copies,
+)
 
 KEY_ID = "a" * 64
 ON_TOKEN = "pkcs11:token=ops;object=www?module-path=/lib/p11.so"
@@ -66,6 +70,25 @@ def test_each_state_has_a_response(host, state, findings, compromise, retirement
     assert [finding.kind.id for finding in location_findings.evaluate([host], None, [])] == findings
     assert list_filled(stolen_copies.find(host, {KEY_ID})) == compromise
     assert list_filled(retiring_keys.select(host, {KEY_ID}, ())) == retirement
+
+
+@pytest.mark.parametrize(
+    ("algorithm", "is_declared", "stolen", "stays_open"),
+    [
+        ("x25519", False, {"x25519"}, True),
+        ("x25519", False, None, True),
+        ("x25519", True, {"ec-p256"}, False),
+        ("ml-dsa-65", False, {"ml-dsa-65"}, True),
+        ("ml-dsa-65", True, {"ec-p256"}, False),
+        (None, True, {"ec-p256"}, True),
+        (None, False, {"ec-p256"}, False),
+    ],
+)
+def test_a_refused_key_keeps_an_incident_open_if_it_may_be_stolen(algorithm, is_declared, stolen, stays_open):
+    error = {**ERROR, "class": "AlgorithmUnavailable"}
+    host = survey(build_row(key_id=None, found=not is_declared, algorithm=algorithm, error=error))
+    fleet = {"web1": stolen_copies.find(host, {KEY_ID})}
+    assert bool(compromise_steps.list_for_unavailable_algorithms(fleet, stolen)) == stays_open
 
 
 def test_a_malformed_key_id_is_not_taken_for_another_key():
