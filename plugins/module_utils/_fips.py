@@ -26,6 +26,8 @@ try:
 except ImportError as error:
     record_missing_library(error)
 
+_KERNEL_FLAG = "/proc/sys/crypto/fips_enabled"
+
 OTHER_KEY = "use an ec-p256 or rsa-3072 key instead, or use this key on a machine that is not in FIPS mode"
 DECRYPT_ELSEWHERE = "decrypt on a host that is not in FIPS mode"
 REENCRYPT = "re-encrypt the key with openssl pkcs8 -topk8 -v2 aes256 on a machine that is not in FIPS mode"
@@ -37,6 +39,18 @@ def is_enabled() -> bool:
     from cryptography.hazmat.backends.openssl import backend
 
     return bool(getattr(backend, "_fips_enabled", False))  # the library has no public way to ask
+
+
+def is_enabled_on_system() -> bool:
+    """Return whether the kernel, or the OpenSSL that Python itself uses, is in FIPS mode."""
+    with contextlib.suppress(OSError), open(_KERNEL_FLAG, "rb") as flag:  # not every kernel has it
+        if flag.read().strip() == b"1":
+            return True
+    try:
+        from _hashlib import get_fips_mode
+    except ImportError:  # Python was built without OpenSSL
+        return False
+    return bool(get_fips_mode())
 
 
 def is_refusal(error: BaseException) -> bool:

@@ -320,7 +320,7 @@ audit:
       returned: success
       version_added: 1.1.0
     hosts:
-      description: Each host's counts, or its C(problem).
+      description: Each host's counts and C(fips_mode), or its C(problem).
       type: list
       elements: dict
       returned: success

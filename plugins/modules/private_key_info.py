@@ -885,6 +885,14 @@ proposals:
       description: V(java_default) for a keystore with Java's default password, V(passphrase) for any other, or V(null).
       type: str
       returned: always
+fips_mode:
+  description:
+    - Whether the library C(cryptography) that the modules use on this host is in FIPS mode.
+    - V(bypassed) means that it is not, although the host's kernel or OpenSSL is.
+  returned: with O(search)
+  type: str
+  choices: [enabled, disabled, bypassed]
+  version_added: 1.3.0
 searched:
   description: Statistics of the search.
   returned: with O(search)

@@ -20,6 +20,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe, search
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import MAX_PUBLIC_KEY_BYTES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import (
@@ -145,6 +146,7 @@ def build_return_values(searched: SearchResult | None) -> protocol.ReturnValues:
         "certificate_requests": csr_rows,
         "authorized_keys": entry_rows,
         "public_keys": public_keys,
+        "fips_mode": _detect_fips_mode(),
         "searched": {
             "files": inventory.files,
             "folders": inventory.directories,
@@ -152,6 +154,12 @@ def build_return_values(searched: SearchResult | None) -> protocol.ReturnValues:
             "complete": inventory.complete and not omitted_certificates and not omitted_csrs,
         },
     }
+
+
+def _detect_fips_mode() -> str:
+    if _fips.is_enabled():
+        return protocol.FIPS_ENABLED
+    return protocol.FIPS_BYPASSED if _fips.is_enabled_on_system() else protocol.FIPS_DISABLED
 
 
 def explain_omitted_rows(searched: SearchResult) -> list[str]:

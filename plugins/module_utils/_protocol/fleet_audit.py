@@ -150,6 +150,7 @@ class HostRow(TypedDict):
     certificates: int
     ssh_entries: int
     receipts: int
+    fips_mode: str | None
     not_looked_at: list[str]
 
 

@@ -310,6 +310,12 @@ class Volumes(TypedDict):
     crypttab: list[str]
 
 
+#: The values of ``fips_mode``. With the last, the system is in FIPS mode, but the modules' cryptography is not.
+FIPS_ENABLED = "enabled"
+FIPS_DISABLED = "disabled"
+FIPS_BYPASSED = "bypassed"
+
+
 class ReturnValues(TypedDict, total=False):
     """The return values other than ``results``. All except the last two require the option ``search``."""
 
@@ -319,6 +325,7 @@ class ReturnValues(TypedDict, total=False):
     #: Base64 of the SubjectPublicKeyInfo, by key ID.
     public_keys: dict[str, str]
     searched: SearchStatistics
+    fips_mode: str
     receipts: list[ReceiptRow]
     kept_files: list[KeptFileRow]
     installed_certificates: list[InstalledCertificateRow]

@@ -12,7 +12,10 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import PREDECESSOR
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
+    FIPS_BYPASSED,
+    PREDECESSOR,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     agent_findings,
     archive_findings,
@@ -31,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import (
     ARCHIVED_KEY_SIGNS,
+    FIPS_MODE_BYPASSED,
     KEY_BANNED,
     KEY_OF_DEPARTED_OWNER,
     KEY_RETURNED,
@@ -144,6 +148,7 @@ def evaluate_fleet(hosts: Sequence[HostSurvey], vault: ObservedVault | None, set
     findings += fleet_findings.find_expiring_requester_certificates(hosts, settings.requesters, settings.audit_time)
     findings += fleet_findings.find_expiring_data_recovery_agents(hosts, settings.audit_time)
     findings += location_findings.evaluate(hosts, vault, settings.inventory)
+    findings += _find_bypassed_fips_mode(hosts)
     unaudited_hosts = frozenset(host.name for host in hosts if host.problem)
     findings += token_findings.find_token_problems(settings.tokens, unaudited_hosts)
 
@@ -235,6 +240,14 @@ def _collect_signing_evidence(
         if evidence:
             evidence_by_key.setdefault(converted_ids.get(key_id, key_id), []).extend(evidence)
     return evidence_by_key
+
+
+def _find_bypassed_fips_mode(hosts: Sequence[HostSurvey]) -> Iterator[Finding]:
+    """Yield a finding for each host in FIPS mode whose modules ignore that mode."""
+    detail = "the host is in FIPS mode, but the cryptography library that handles its keys is not"
+    for host in hosts:
+        if host.fips_mode == FIPS_BYPASSED:
+            yield Finding(FIPS_MODE_BYPASSED, host.name, detail=detail)
 
 
 def _find_banned_or_replaced_keys(all_keys: Sequence[ObservedKey], vault: ObservedVault) -> Iterator[Finding]:

@@ -354,6 +354,7 @@ def _describe_host(host: HostSurvey) -> protocol.HostRow:
         "certificates": _count_certificates(host),
         "ssh_entries": len(host.ssh_entries),
         "receipts": len(host.receipts),
+        "fips_mode": host.fips_mode,
         "not_looked_at": host.not_looked_at,
     }
 

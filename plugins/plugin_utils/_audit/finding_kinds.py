@@ -515,6 +515,16 @@ KEY_OF_REPLACED_HOST = Kind(
     title="Archived key that a host's replacement lacks",
     remedy="Recover the key to the new host. If its data is not needed, retire the former host.",
 )
+FIPS_MODE_BYPASSED = Kind(
+    id="KL057",
+    slug="fips-mode-bypassed",
+    severity="medium",
+    title="FIPS host whose modules run outside FIPS mode",
+    remedy=(
+        "Set ansible_python_interpreter to a Python that uses the distribution's cryptography. If the host needs "
+        "PyPI's build for post-quantum keys, accept this finding."
+    ),
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))

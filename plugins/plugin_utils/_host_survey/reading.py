@@ -163,6 +163,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
     ssh_entries = reader.read_rows("authorized_keys", _read_ssh_entry)
     public_keys = reader.read(_read_public_keys, result.get("public_keys"))
     volumes = reader.read(volume_reports.parse, result.get("volumes"))
+    fips_mode = reader.read(_read_fips_mode, result.get("fips_mode"))
     if reader.problem:
         not_searched.insert(0, NotSearched(Extent.HOST, reader.problem))
     return HostSurvey(
@@ -175,7 +176,15 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
         ssh_entries=tuple(ssh_entries),
         public_keys=public_keys or {},
         volumes=volumes,
+        fips_mode=fips_mode,
     )
+
+
+def _read_fips_mode(mode: str | None) -> str | None:
+    """Return the reported FIPS mode, if any; raise ValueError if it is unknown."""
+    if mode not in (None, protocol.FIPS_ENABLED, protocol.FIPS_DISABLED, protocol.FIPS_BYPASSED):
+        raise ValueError("unknown FIPS mode")
+    return mode
 
 
 def _find_shared_predecessor(key: ObservedKey, shared_paths: Iterable[str]) -> _KeptFile | None:

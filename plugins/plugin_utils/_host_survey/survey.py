@@ -278,6 +278,7 @@ class HostSurvey:
         ssh_entries: The key ID and location of each entry in an authorized_keys file.
         public_keys: By key ID, the PEM public keys whose private key is not on this host.
         volumes: Its LUKS headers, if it has reported them. Their text is not escaped.
+        fips_mode: Whether its modules run in FIPS mode, if it has reported that.
     """
 
     name: str
@@ -289,6 +290,7 @@ class HostSurvey:
     ssh_entries: tuple[tuple[str, str], ...] = ()
     public_keys: dict[str, str] = field(default_factory=dict, repr=False)
     volumes: VolumeReport | None = None
+    fips_mode: str | None = None
 
     @classmethod
     def without_answer(cls, name: str, reason: str) -> HostSurvey:

@@ -10,6 +10,26 @@
   failed_when: false
   check_mode: false
 
+# Before the installation, so that check mode warns too.
+- name: Check whether the virtual environment leaves FIPS mode
+  ansible.builtin.command:
+    argv: >-
+      {{ [keyops_token_python, '-c', __keyops_system_fips_probe ~ __keyops_library_fips_probe]
+         if __keyops_environment_probe.rc | default(1) == 0 else [keyops_system_python, '-c', __keyops_system_fips_probe] }}
+  register: __keyops_leaves_fips
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
+- name: Warn that the virtual environment leaves FIPS mode
+  ansible.builtin.debug:
+    msg: >-
+      WARNING: {{ inventory_hostname }} is in FIPS mode, but post-quantum keys need PyPI's cryptography, which ignores that mode.
+      Modules that run in {{ keyops_token_python }} handle all keys outside the host's FIPS provider (audit finding KL057).
+      To stay in FIPS mode, move the post-quantum keys to another host, set keyops_post_quantum to false,
+      remove {{ __keyops_token_venv }} and run prepare again. Without tokens, also unset ansible_python_interpreter.
+  when: __keyops_leaves_fips.rc | default(1) == 0
+
 - name: Upgrade cryptography
   when: __keyops_environment_probe.rc | default(1) != 0
   block:

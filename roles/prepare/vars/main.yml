@@ -69,3 +69,13 @@ __keyops_post_quantum_probe: |
   mldsa.MLDSA44PrivateKey.generate()
   mlkem.MLKEM768PrivateKey.generate()
   raise SystemExit(int(cryptography.__version__.split(".")[0]) < 50)
+# This succeeds if the system is in FIPS mode, by the rule of plugins/module_utils/_fips.py.
+__keyops_system_fips_probe: |
+  import _hashlib, pathlib
+  flag = pathlib.Path("/proc/sys/crypto/fips_enabled")
+  if not (flag.exists() and flag.read_text().strip() == "1" or _hashlib.get_fips_mode()):
+      raise SystemExit(1)
+# This succeeds if cryptography is outside FIPS mode.
+__keyops_library_fips_probe: |
+  from cryptography.hazmat.backends.openssl import backend
+  raise SystemExit(bool(getattr(backend, "_fips_enabled", False)))

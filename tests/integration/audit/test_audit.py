@@ -77,6 +77,7 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
         "KL054",
         "KL055",
         "KL056",
+        "KL057",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []
