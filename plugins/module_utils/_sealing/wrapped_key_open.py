@@ -17,9 +17,11 @@ This would break if K were used for anything before step 3, or if the MAC did no
 from __future__ import annotations
 
 import os
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,
     FormatError,
@@ -60,6 +62,16 @@ def build_oaep_padding(name: str) -> Any:
     return rsa_padding.OAEP(mgf=rsa_padding.MGF1(hash_class()), algorithm=hash_class(), label=None)
 
 
+def _translate_refusal(oaep_hash: str) -> AbstractContextManager[None]:
+    alternative = "the key's token requires it, so the agent must use a machine that is not in FIPS mode"
+    return _fips.translate(f"RSA-OAEP with {oaep_hash}", alternative)
+
+
+def _encrypt_session_key(session_key: bytes, public_key: Any, oaep_hash: str) -> bytes:
+    with _translate_refusal(oaep_hash):
+        return bytes(public_key.encrypt(session_key, build_oaep_padding(oaep_hash)))
+
+
 def decrypt_session_key(share: Share, wrapping_key: Any) -> bytes:
     """Decrypt the AES session key under which a token wrapped an archived key, from an agent's secret share.
 
@@ -85,7 +97,8 @@ def decrypt_session_key(share: Share, wrapping_key: Any) -> bytes:
         )
 
     try:
-        session_key = wrapping_key.decrypt(wrapped.ciphertext, build_oaep_padding(wrapped.oaep_hash))
+        with _translate_refusal(wrapped.oaep_hash):
+            session_key = wrapping_key.decrypt(wrapped.ciphertext, build_oaep_padding(wrapped.oaep_hash))
     except ValueError:
         session_key = b""
     if len(session_key) != wrapped_key.SIZE:  # 2
@@ -128,7 +141,7 @@ def rewrap_for_agent(share: Share, session_key: bytes, agent_id: str, wrapping_c
         wrapping=share.wrapped.wrapping,
         wrapping_key=key_id_of_certificate(wrapping_certificate),
         oaep_hash=share.wrapped.oaep_hash,
-        ciphertext=bytes(recipient.public_key.encrypt(session_key, build_oaep_padding(share.wrapped.oaep_hash))),
+        ciphertext=_encrypt_session_key(session_key, recipient.public_key, share.wrapped.oaep_hash),
         mac=cmac.finalize().hex(),
     )
     return replace(share, agent_id=agent_id, wrapped=wrapped)
@@ -147,7 +160,7 @@ def encrypt_to_token(session_key: bytes, token_key: bytes, oaep_hash: str) -> by
     recipient = cms_parts.read_key_recipient(token_key)
     if not recipient.is_rsa:
         raise FormatError("the request's ephemeral key for the token is not RSA")
-    return bytes(recipient.public_key.encrypt(session_key, build_oaep_padding(oaep_hash)))
+    return _encrypt_session_key(session_key, recipient.public_key, oaep_hash)
 
 
 def unwrap(key: bytes, wrapping: str, blob: bytes) -> bytes:

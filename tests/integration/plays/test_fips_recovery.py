@@ -12,6 +12,7 @@ from hsm import token_scene, tokens
 from luks import luks_images
 from plays import local_play, story
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -114,6 +115,16 @@ def test_disk_keys_survive_a_change_of_mode(tmp_path):
     assert [read_algorithm(scene, key_id) for key_id in (first, second, third)] == ["x25519", "ec-p256", "x25519"]
 
 
+def test_a_controller_in_fips_mode_gets_a_disk_key_that_it_can_challenge(tmp_path):
+    scene = story.create_scene(tmp_path)
+    host = scene.machine("db1")
+    host.on_relay = lambda step, relay: {**relay, "is_controller_fips": True} if step == "disk_generate" else relay
+    _image, disks = create_volume(host)
+    result = host.run("disk_keys", disks=disks, key_owner="db1", recovery_groups=scene.groups())
+    assert read_algorithm(scene, result["results"][0]["key_id"]) == "ec-p256"
+
+
+@pytest.mark.full(except_first=1)
 @pytest.mark.parametrize("origin", ["token", "file"])
 def test_a_key_is_recovered_into_a_token_whose_oaep_has_only_sha1(tmp_path, origin):
     scene = story.Scene(tmp_path, token_scene.create_wrapping_agents(tmp_path / "agents"))
@@ -131,6 +142,13 @@ def test_a_key_is_recovered_into_a_token_whose_oaep_has_only_sha1(tmp_path, orig
 
     items = [{"key_id": key_id, **host.key("mail", "new")}]
     request_id = scene.ask(host.machine, [], keys=items)
+    if origin == "token":
+        agent = scene.agents[0]
+        laptop = scene.machine("laptop")
+        enter_fips_mode(laptop)
+        keys = {f"{kind}_key": str(agent.folder / f"{kind}.key") for kind in ("encryption", "signing", "wrapping")}
+        with pytest.raises(AlgorithmUnavailable, match="RSA-OAEP with sha1 in FIPS mode"):
+            laptop.run("recovery_approval", request_id=request_id, expected_owner="db1", agent=agent.name, **keys)
     approve(scene, request_id)
     host.machine.run("key_recovery", request_id=request_id, keys=items)
     message = token_scene.encrypt_with_openssl(tmp_path, public_key, b"a message")
