@@ -16,11 +16,12 @@ except ImportError as error:
     record_missing_library(error)
 
 
-def require(name: str, subject: str = "") -> None:
+def require(name: str, subject: str = "", usage: str = "") -> None:
     """Raise AlgorithmUnavailable if the library is too old for the named algorithm, or refuses it in FIPS mode.
 
     Args:
         subject: The key's location or ID, with which the message begins.
+        usage: That of a new key. Some versions sign with a curve on which they refuse key agreement.
     """
     post_quantum.require_library(name, subject)
     algorithm = BY_NAME.get(name)
@@ -28,6 +29,8 @@ def require(name: str, subject: str = "") -> None:
         return
     with _fips.translate_for_key(name, subject, is_input_valid=True):
         if algorithm.oid in CURVES:
-            ec.generate_private_key(algorithm.curve())
+            key = ec.generate_private_key(algorithm.curve())
+            if usage == "key_agreement":
+                key.exchange(ec.ECDH(), key.public_key())
         elif algorithm.oid in RFC8410_TYPES:
             algorithm.get_key_class("Private").generate()

@@ -46,7 +46,7 @@ def generate(specs: Sequence[tuple[str, str]]) -> list[PrivateKey]:
     rsa_sizes: dict[int, int] = {}
     for index, (algorithm, usage) in enumerate(specs):
         check_can_generate(algorithm, usage)
-        availability.require(algorithm)
+        availability.require(algorithm, usage=usage)
         if algorithm.startswith("rsa-"):
             rsa_sizes[index] = int(algorithm.split("-")[1])
 

@@ -153,7 +153,8 @@ def _generate_material(public_key: Any, key_id: str, nonce: str) -> tuple[Challe
         return {"ciphertext": canonical.encode_base64(ciphertext)}, secret
     if challenge_type == RSA_OAEP:
         secret = os.urandom(_SECRET_SIZE)
-        ciphertext = public_key.encrypt(secret, _build_oaep_padding(key_id, nonce))
+        with _fips.translate_for_key(f"rsa-{public_key.key_size}"):
+            ciphertext = public_key.encrypt(secret, _build_oaep_padding(key_id, nonce))
         return {"ciphertext": canonical.encode_base64(ciphertext)}, secret
 
     ephemeral = _generate_ephemeral_key(public_key)
@@ -183,7 +184,8 @@ def _compute_shared_secret(private_key: Any, public_key: Any) -> bytes:
     if algorithm != _get_agreement_algorithm(public_key):
         raise FormatError("challenge: the ephemeral key is of another type or curve")
     if algorithm.challenge == ECDH:
-        return private_key.exchange(ec.ECDH(), public_key)
+        with _fips.translate(f"ECDH on {public_key.curve.name}", _fips.OTHER_KEY):
+            return private_key.exchange(ec.ECDH(), public_key)
     return private_key.exchange(public_key)
 
 

@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import UnwrappingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, post_quantum, reference
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import availability, pem, post_quantum, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
     key_id_of_certificate,
     key_id_of_private_key,
@@ -77,8 +77,9 @@ def _check_algorithms(task: HostTask[protocol.Options]) -> None:
         subject = f"key {item['key_id'][:16]}..."
         if _get_location(item).capabilities.wraps_keys:
             post_quantum.refuse_on_token(algorithm, subject)
+            continue
         try:
-            post_quantum.require_library(algorithm, subject)
+            availability.require(algorithm, subject)
         except AlgorithmUnavailable as error:
             raise AlgorithmUnavailable(
                 f"{error}. The request was not created. To recover only the other keys, run the playbook request with "

@@ -124,6 +124,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         requested = {key_id: archived.revisions[key_id] for key_id in key_ids}
         post_quantum_pair, layer_warnings = layered_approvals.generate_request_key(task.vault, requested)
         algorithms = {key_id: records.list_valid(requested[key_id])[0].algorithm for key_id in key_ids}
+        for disk_key in disk_keys:  # any host can recover one, even if FIPS mode refuses its curve
+            algorithms.pop(disk_key.key_id, None)
         relay = protocol.CreateRequest(host=task.host, post_quantum_key=post_quantum_pair, algorithms=algorithms)
         reply = task.call(protocol.CREATE, relay, keys=items, key_owner=key_owner)
         stored_requests.require_unbanned_requester(task.vault, reply.relay["signer_id"], task.params["signing_key"])

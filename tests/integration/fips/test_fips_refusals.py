@@ -69,6 +69,7 @@ printf noon | openssl cms -encrypt -aes256 -outform DER -out small.p7m small.pem
 DECRYPTIONS = ["decrypt('aes256.p7m')", "decrypt('des3.p7m')", "decrypt('small.p7m', 'small.key')"]
 REFUSALS = {
     "generate.generate([('ed25519', 'signature')])": ("AlgorithmUnavailable", "ed25519"),
+    "generate.generate([('ec-brainpoolp256r1', 'key_agreement')])": ("AlgorithmUnavailable", "ec-brainpoolp256r1"),
     "load('ed25519.key')": ("AlgorithmUnavailable", "ed25519"),
     "load('ssh.key')": ("AlgorithmUnavailable", "ed25519"),
     "load('small.key')": ("AlgorithmUnavailable", "rsa-1024"),

@@ -88,8 +88,9 @@ def _compute_shared_secret(private_key: Any, point: bytes) -> bytes:
     public_key = private_key.public_key()
     if isinstance(public_key, ec.EllipticCurvePublicKey):
         # This rejects points that are not on the curve, whose results would leak information about the private key.
-        peer = ec.EllipticCurvePublicKey.from_encoded_point(public_key.curve, point)
-        return bytes(private_key.exchange(ec.ECDH(), peer))
+        with _fips.translate_for_data(f"ECDH on {public_key.curve.name}"):
+            peer = ec.EllipticCurvePublicKey.from_encoded_point(public_key.curve, point)
+            return bytes(private_key.exchange(ec.ECDH(), peer))
 
     for algorithm in BY_NAME:
         if not can_only_agree(algorithm):

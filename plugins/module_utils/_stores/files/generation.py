@@ -157,7 +157,7 @@ class FileStorage(GeneratingStore):
         if decision.action == "keep":
             return
         if decision.action in ("create", "replace"):
-            availability.require(spec.new_algorithm, spec.key)
+            availability.require(spec.new_algorithm, spec.key, spec.usage)
             _mistaken_secrets.check_new_secret(f"{spec.key}: passphrase", spec.passphrase)
         _require_matching_private_key(decision)
 
