@@ -22,12 +22,14 @@
   check_mode: false
 
 - name: Warn that the virtual environment leaves FIPS mode
-  ansible.builtin.debug:
-    msg: >-
-      WARNING: {{ inventory_hostname }} is in FIPS mode, but post-quantum keys need PyPI's cryptography, which ignores that mode.
-      Modules that run in {{ keyops_token_python }} handle all keys outside the host's FIPS provider (audit finding KL057).
-      To stay in FIPS mode, move the post-quantum keys to another host, set keyops_post_quantum to false,
-      remove {{ __keyops_token_venv }} and run prepare again. Without tokens, also unset ansible_python_interpreter.
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_preparation:
+      warning: >-
+        This host is in FIPS mode, but post-quantum keys need PyPI's cryptography, which ignores that mode.
+        Modules that run in {{ keyops_token_python }} handle all keys outside the host's FIPS provider (audit finding KL057).
+        To stay in FIPS mode, move the post-quantum keys to another host, set keyops_post_quantum to false,
+        remove {{ __keyops_token_venv }} and run prepare again. Without tokens, also unset ansible_python_interpreter.
   when: __keyops_leaves_fips.rc | default(1) == 0
 
 - name: Upgrade cryptography
