@@ -5,7 +5,7 @@
 
 That key is X25519 in version 1 of the format, and P-256 in version 2, which is for FIPS mode. The record publishes the
 public key. The private key is only the hash of the recovery key, so even an attacker who can compute it learns nothing
-that opens the volume. Both versions are read without the library's X25519, which FIPS mode refuses.
+that opens the volume.
 """
 
 from __future__ import annotations
@@ -58,10 +58,11 @@ def to_private_key(text: bytes, algorithm: str = X25519) -> PrivateKey:
     return PrivateKey(pkcs8.encode(carrier), facts)
 
 
-def list_private_keys(text: bytes) -> list[PrivateKey]:
-    """Return the private keys that can carry a recovery key, one for each version of the format."""
-    algorithms = ALGORITHMS if _is_p256_scalar(hashlib.sha256(text).digest()) else (X25519,)
-    return [to_private_key(text, algorithm) for algorithm in algorithms]
+def has_key_id(text: bytes, key_id: str) -> bool:
+    """Return whether a text is the recovery key with this ID, in either version of the format."""
+    if not _TEXT.fullmatch(text):
+        return False
+    return any(to_private_key(text, algorithm).facts.key_id == key_id for algorithm in _list_algorithms(text))
 
 
 def load(private_key: bytes) -> PrivateKey | None:
@@ -90,7 +91,9 @@ def extract(private_key: bytes) -> bytes | None:
 
 def _require_carrier(info: pkcs8.PrivateKeyInfo, text: bytes) -> PrivateKey:
     """Return the key that is derived from a recovery key and matches ``info``, or raise WrongKeyRecovered."""
-    for key in list_private_keys(text):
+    algorithm = P256 if info.algorithm_oid == identity.EC else X25519
+    if algorithm in _list_algorithms(text):
+        key = to_private_key(text, algorithm)
         derived = pkcs8.parse(key.pkcs8)
         if derived.algorithm_oid == info.algorithm_oid and hmac.compare_digest(derived.key, info.key):
             return key
@@ -111,6 +114,11 @@ def _read_attribute(info: pkcs8.PrivateKeyInfo) -> bytes | None:
 def _encode_attribute(text: bytes) -> bytes:
     values = der.write(der.SET, der.write(_UTF8_STRING, text))
     return der.write(der.SEQUENCE, der.oid(_ATTRIBUTE), values)
+
+
+def _list_algorithms(text: bytes) -> tuple[str, ...]:
+    """Return the algorithms that can carry a recovery key. X25519 is last, since it may be unavailable."""
+    return (P256, X25519) if _is_p256_scalar(hashlib.sha256(text).digest()) else (X25519,)
 
 
 def _is_p256_scalar(secret: bytes) -> bool:

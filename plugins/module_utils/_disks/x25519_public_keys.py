@@ -1,40 +1,45 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Compute the X25519 public key that identifies a disk key of version 1, also where FIPS mode refuses X25519.
+"""Derive the X25519 public key that identifies a disk key of version 1, also where FIPS mode refuses X25519.
 
-This is not constant-time, and must never get a key that protects data. It is safe for a disk key's hash, to which no
-data is encrypted, and which does not reveal the disk key.
+No data is encrypted to that key, so a library outside the validated module may compute it.
 """
 
 from __future__ import annotations
 
-_PRIME = 2**255 - 19
-_A24 = 121665
-_BASE_POINT = 9
-_PREFIX = bytes.fromhex("302a300506032b656e032100")
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
+    record_missing_library,
+)
+
+try:
+    from cryptography.exceptions import InternalError, UnsupportedAlgorithm
+    from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
+    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+except ImportError as error:
+    record_missing_library(error)
+
+_ALTERNATIVE = (
+    "to verify a disk key that was enrolled outside FIPS mode, install pycryptodomex 3.21 or later, or request the "
+    "key for a host that is not in FIPS mode"
+)
 
 
 def derive(secret: bytes) -> bytes:
-    """Return the DER SubjectPublicKeyInfo for 32 private bytes. Steps and names are those of RFC 7748 section 5."""
-    scalar = int.from_bytes(secret, "little") & (2**254 - 8) | 2**254
-    x2, z2, x3, z3 = 1, 0, _BASE_POINT, 1
-    for position in reversed(range(255)):
-        if scalar >> position & 1:
-            x3, z3, x2, z2 = _double_and_add(x3, z3, x2, z2)
-        else:
-            x2, z2, x3, z3 = _double_and_add(x2, z2, x3, z3)
-    u = x2 * pow(z2, _PRIME - 2, _PRIME) % _PRIME
-    return _PREFIX + u.to_bytes(32, "little")
+    """Return the DER SubjectPublicKeyInfo for 32 private bytes, or raise AlgorithmUnavailable."""
+    try:
+        public_key = X25519PrivateKey.from_private_bytes(secret).public_key()
+    except (UnsupportedAlgorithm, InternalError):
+        return _derive_with_cryptodome(secret)
+    return public_key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
 
 
-def _double_and_add(x2: int, z2: int, x3: int, z3: int) -> tuple[int, int, int, int]:
-    """Return the coordinates of twice the first point, and of the sum of both points."""
-    aa = (x2 + z2) ** 2
-    bb = (x2 - z2) ** 2
-    e = aa - bb
-    da = (x3 - z3) * (x2 + z2)
-    cb = (x3 + z3) * (x2 - z2)
-    doubled = (aa * bb % _PRIME, e * (aa + _A24 * e) % _PRIME)
-    added = ((da + cb) ** 2 % _PRIME, _BASE_POINT * (da - cb) ** 2 % _PRIME)
-    return (*doubled, *added)
+def _derive_with_cryptodome(secret: bytes) -> bytes:
+    try:
+        from Cryptodome.Protocol.DH import import_x25519_private_key
+    except ImportError as error:
+        raise AlgorithmUnavailable(_fips.explain("X25519", _ALTERNATIVE), "x25519") from error
+    public_key = import_x25519_private_key(secret).public_key()
+    return bytes(public_key.export_key(format="DER"))

@@ -35,7 +35,7 @@ class DiskKeyFiles(InstallingStore):
         if existing is None:
             recovered_certificates.check_target(path, item, new_directory)
             return False
-        if all(key.facts.key_id != key_id for key in disk_key.list_private_keys(existing.content)):
+        if not disk_key.has_key_id(existing.content, key_id):
             remedy = offer("move it away, and run again", "move_file", path=path)
             raise KeyExists(f"{path} does not hold the disk key {key_id[:16]}..., and is not overwritten; {remedy}")
         return True

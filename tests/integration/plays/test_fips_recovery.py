@@ -153,3 +153,21 @@ def test_a_key_is_recovered_into_a_token_whose_oaep_has_only_sha1(tmp_path, orig
     host.machine.run("key_recovery", request_id=request_id, keys=items)
     message = token_scene.encrypt_with_openssl(tmp_path, public_key, b"a message")
     assert token_scene.decrypt_on_token(host, message, public_key, "new") == b"a message"
+
+
+def test_only_an_older_disk_key_needs_a_recent_cryptodome(tmp_path):
+    code = """
+import json, sys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
+sys.modules["Cryptodome.Protocol.DH"] = None
+text = disk_key.generate()
+key = disk_key.to_private_key(text, disk_key.P256)
+assert disk_key.load(key.pkcs8) == key and disk_key.has_key_id(text, key.facts.key_id)
+try:
+    disk_key.to_private_key(text, disk_key.X25519)
+except AlgorithmUnavailable as error:
+    print(json.dumps(str(error)))
+"""
+    message = FipsStore(tmp_path, "", {}).python(code)
+    assert "X25519 in FIPS mode" in message and "pycryptodomex 3.21" in message
