@@ -35,7 +35,8 @@ class Run:
 
     def count(self, host, *outcomes):
         """The tasks with these outcomes, without those that run once for the play."""
-        tasks = [part for part in self.text.split("\nTASK [") if not re.match(r"Summarize|.* in the inventory", part)]
+        once = re.compile(r"Summarize|.* in the inventory|.* the job's result")
+        tasks = [part for part in self.text.split("\nTASK [") if not once.match(part)]
         return len(re.findall(rf"^(?:{'|'.join(outcomes)}): \[{host}\]", "".join(tasks), re.MULTILINE))
 
 

@@ -276,6 +276,8 @@ def test_the_playbook_replaces_a_decryption_key_whose_old_mail_still_opens(fleet
     assert fleet.is_revoked(old) and not fleet.is_revoked(item["certificate"])
     Path(stray).unlink()
     shutil.rmtree(fleet.authority.folder / "ca-records")
+    without_records = fleet.play("compromise", keys, keyops_compromised_keys=[stolen])
+    assert without_records.returncode == 2 and "a CA had records" in without_records.stdout
     second = fleet.play("compromise", keys, keyops_compromised_keys=[stolen])
     assert second.returncode == 0, second.stdout[-3000:] + second.stderr
     assert fleet.is_revoked(old) and "New records of a CA" in second.stderr
