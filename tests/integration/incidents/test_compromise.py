@@ -280,7 +280,7 @@ def test_the_playbook_replaces_a_decryption_key_whose_old_mail_still_opens(fleet
     assert without_records.returncode == 2 and "a CA had records" in without_records.stdout
     second = fleet.play("compromise", keys, keyops_compromised_keys=[stolen])
     assert second.returncode == 0, second.stdout[-3000:] + second.stderr
-    assert fleet.is_revoked(old) and "New records of a CA" in second.stderr
+    assert fleet.is_revoked(old) and "New records of a CA" in without_records.stderr
     assert stolen not in {key_id(path) for path in fleet.directory.glob("web?/mail.key*")}
     assert "can decrypt all data" in (fleet.directory / "report").read_text()
     assert "-e keyops_request_key_ids=" in (fleet.directory / "report").read_text()
