@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
 
 #: The task variable with the list of failed results.
 REQUEST = "__keyops_fails_with"
@@ -22,7 +23,8 @@ _NO_MESSAGE = "See the error above."
 
 def join(failures: Sequence[Mapping[str, Any]]) -> TaskResult:
     """Return a failed result with all their messages and remedies, and the first class. Nothing else is copied."""
-    *earlier, last = [str(failure.get("msg") or _NO_MESSAGE) for failure in failures] or [_NO_MESSAGE]
+    messages = [quoted_variables.hide(str(failure.get("msg") or _NO_MESSAGE)) for failure in failures]
+    *earlier, last = messages or [_NO_MESSAGE]
     sentences = [message.removesuffix(".") for message in earlier]
     result: TaskResult = {"failed": True, "changed": False, "msg": ". ".join([*sentences, last])}
     for failure in failures:

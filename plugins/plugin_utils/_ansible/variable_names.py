@@ -53,7 +53,7 @@ def has_all(required: Iterable[str], defined: Collection[str]) -> bool:
 
 def _is_registered(value: object) -> bool:
     """Return whether a value is a task's result, which a play may register under any name."""
-    return isinstance(value, Mapping) and "changed" in value
+    return isinstance(value, Mapping) and ("changed" in value or "failed" in value)
 
 
 def describe_unknown(name: str, hosts: str = "") -> str:

@@ -9,10 +9,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
+
 
 def read(variables: Mapping[str, Any]) -> object:
     """Return why a host's keys were not replaced, or an empty string. Ansible does not rescue an unreachable host."""
     rotation = variables.get("keyops_rotation") or {}
     if rotation.get("unreachable"):
         return rotation.get("msg") or "it became unreachable"
-    return variables.get("__keyops_failure", "")
+    return quoted_variables.hide(str(variables.get("__keyops_failure") or ""))

@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.failure_lines import shorten
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.key_outcomes import Outcome, read_outcomes
@@ -140,7 +141,7 @@ def _read_host_error(host: Host, outcomes: Sequence[Outcome]) -> ErrorRow:
     message = host.variables.get("__keyops_host_failure")
     if message:
         error_class = host.variables.get("__keyops_host_error", {}).get("error_class")
-        return {"class": str(error_class or ""), "message": str(message)}
+        return {"class": str(error_class or ""), "message": quoted_variables.hide(str(message))}
 
     for outcome in outcomes:
         if outcome.error and outcome.error["class"]:
@@ -227,4 +228,6 @@ def _list_status_failures(status: Status) -> Iterator[Failure]:
 
 def _read_task_failure(registered: Mapping[str, Any]) -> Failure:
     """Return the error in a task's result. It is empty if another task has failed."""
-    return Failure("", "", str(registered.get("error_class", "")), str(registered.get("msg", "")))
+    return Failure(
+        "", "", str(registered.get("error_class", "")), quoted_variables.hide(str(registered.get("msg", "")))
+    )

@@ -16,6 +16,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
 
 _DISK_ACTIONS = {
     "enrolled": "given a disk key",
@@ -101,7 +102,10 @@ def _describe_failure(result: Mapping[str, Any]) -> Outcome:
 
 def _read_error(result: Mapping[str, Any]) -> ErrorRow:
     """Return the class and message of a failed result. Either is empty if the result lacks it."""
-    return {"class": str(result.get("error_class") or ""), "message": str(result.get("msg") or "")}
+    return {
+        "class": str(result.get("error_class") or ""),
+        "message": quoted_variables.hide(str(result.get("msg") or "")),
+    }
 
 
 def _read_other_failures(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Outcome]:
@@ -159,7 +163,7 @@ def _read_rotation_failure(variables: Mapping[str, Any], steps: Sequence[str]) -
 
 def _read_host_failure(variables: Mapping[str, Any], known: Sequence[Outcome]) -> list[Outcome]:
     """Return the failure that playbooks/tasks/record_failure.yml has recorded, unless it repeats a known error."""
-    message = str(variables.get("__keyops_host_failure") or "")
+    message = quoted_variables.hide(str(variables.get("__keyops_host_failure") or ""))
     known_messages = [outcome.error["message"] for outcome in known if outcome.error]
     if not message or any(text and text in message for text in known_messages):
         return []

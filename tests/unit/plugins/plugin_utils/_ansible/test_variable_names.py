@@ -96,3 +96,8 @@ def test_every_documented_variable_may_be_set() -> None:
 def test_a_fact_of_the_collection_is_no_mistake() -> None:
     facts: dict[str, object] = {"keyops_age_recipients": {}}
     assert variable_names.find_unknown(facts, given=facts) == []
+
+
+def test_the_result_of_a_task_that_could_not_start_is_no_mistake() -> None:
+    results = {"keyops_rotation": {"failed": True, "msg": "a template has failed"}}
+    assert variable_names.find_unknown(results, given=results) == []
