@@ -90,7 +90,7 @@ class MissingLibrary(HostError):
         super().__init__(
             f"Python libraries are missing or too old for {sys.executable or 'this interpreter'}: {', '.join(names)}. "
             f"Install {debian}{' '.join(in_pypi)} (PyPI) for it, or run the role keyops.lifecycle.prepare. If another "
-            "Python on the host has them, set ansible_python_interpreter to it."
+            "Python on the host has them, set ansible_python_interpreter to it"
         )
 
 

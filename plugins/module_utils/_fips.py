@@ -28,7 +28,10 @@ except ImportError as error:
 
 _KERNEL_FLAG = "/proc/sys/crypto/fips_enabled"
 
-OTHER_KEY = "use an ec-p256 or rsa-3072 key instead, or use this key on a machine that is not in FIPS mode"
+OTHER_KEY = (
+    "use an ec-p256 or rsa-3072 key instead (at a new path, if this key exists), "
+    "or use this key on a machine that is not in FIPS mode"
+)
 DECRYPT_ELSEWHERE = "decrypt on a host that is not in FIPS mode"
 REENCRYPT = "re-encrypt the key with openssl pkcs8 -topk8 -v2 aes256 on a machine that is not in FIPS mode"
 

@@ -111,3 +111,7 @@ def test_search_names_refused_keys_and_identifies_the_others(results: Any) -> No
     assert {name for name in errors if not errors[name]} == {"rsa.key", "small.key", "ssh.key"}
     refused = {name for name in errors if "FIPS mode" in errors[name]}
     assert refused == {"age.txt", "wg0.conf", "ed25519.key", "traditional.key", "scrypt.key"}
+
+
+def test_an_existing_key_is_replaced_at_a_new_path_because_rotate_cannot_read_it(results: Any) -> None:
+    assert "at a new path" in results["find()"]["ed25519.key"]

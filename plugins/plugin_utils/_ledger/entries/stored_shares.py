@@ -149,7 +149,8 @@ def _drop_unsupported_recipients(recipients: dict[str, KemRecipient]) -> tuple[d
     try:
         post_quantum_keys.import_library()
     except MissingLibrary as error:
-        return {}, [f"the shares of {len(recipients)} agent(s) are stored without their post-quantum layer: {error}"]
+        problem = f"the shares of {len(recipients)} agent(s) are stored without their post-quantum layer"
+        return {}, [f"{problem}, which the controller adds: {error}"]
     return recipients, []
 
 

@@ -122,6 +122,7 @@ def test_an_old_library_stores_without_the_layer_and_says_so(scene):
         scene.archive(host, policy=required)
     result = scene.archive(host)
     assert "2 agent(s) are stored without their post-quantum layer" in " ".join(result["warnings"])
+    assert "which the controller adds" in " ".join(result["warnings"])
     with read_vault(scene) as vault:
         assert len(vault.list("shares/")) == 3
 
