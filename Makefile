@@ -112,7 +112,7 @@ soak: ## Repeat kills, faults and fuzzing many times with a new seed, without th
 	@tests/tools/system-packages --soak
 	@$(MAKE) setup agent vault-servers
 	@$(MAKE) --output-sync=target $(installed) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) KEEP_GOING=true --keep-going -j 2 \
-		repetitions simulate systemd systemd-unlock starttls hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux tutorial
+		repetitions simulate systemd systemd-unlock selinux starttls hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux tutorial
 
 .PHONY: repetitions
 repetitions: setup
@@ -133,6 +133,11 @@ systemd-late-failure: ## Rotate the key of a unit that exits after its restart, 
 systemd-unlock: setup ## Type a recovered disk key at systemd's prompt while an emulated machine boots (root)
 	$(step) "systemd: a recovered disk key unlocks a volume during boot"
 	@$(run) tests/tools/stage systemd-unlock pytest tests/systemd/test_unlock.py
+
+.PHONY: selinux
+selinux: setup ## Provision and rotate nginx's keys under enforcing SELinux, in an emulated machine (root)
+	$(step) "selinux: nginx serves from a custom directory before and after a rotation"
+	@$(run) tests/tools/stage selinux pytest tests/selinux/test_enforcing.py
 
 .PHONY: starttls
 starttls: setup ## Verify certificates with STARTTLS against Debian's Postfix, Dovecot and PostgreSQL, without installing them (root)
