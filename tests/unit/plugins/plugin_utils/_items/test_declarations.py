@@ -34,8 +34,8 @@ def test_rules_receive_declarations_and_create_none():
     creating = re.compile(r"\b(Declaration\(|map\(Declaration|(declarations|declared_keys)\.read(_leniently)?\()")
     files = [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if creating.search(path.read_text())]
     rules = {path.name for path in files if path.parent.name not in ("_items", "_ansible", "_tasks")}
-    # On behalf of plugins; for a successor; for the items that validate evaluates itself.
-    assert rules == {"declared_keys.py", "rotation_items.py", "item_checks.py"}
+    # On behalf of plugins; for a successor; for the items that validate and prepare evaluate without secrets.
+    assert rules == {"declared_keys.py", "rotation_items.py", "item_checks.py", "host_preparation.py"}
 
 
 def test_a_declaration_is_frozen():
