@@ -35,11 +35,13 @@ class Difference:
         test: A node ID of pytest, or ``molecule/<scenario>``.
         fails_with: A text in the failure, so that the entry hides no other one.
         corrects: The wrong result that the test expects.
+        adds: Or else the new file, task or playbook for which the test leaves no room.
     """
 
     test: str
     fails_with: str
-    corrects: str
+    corrects: str = ""
+    adds: str = ""
 
 
 @dataclass(frozen=True)
@@ -140,7 +142,7 @@ def _resolve_commit(release: str) -> str:
 
 def _print_summary(results: list[Result], differences: list[Difference], problems: list[str]) -> None:
     for difference in differences:
-        print(f"Listed difference: {difference.test}: {difference.corrects}")
+        print(f"Listed difference: {difference.test}: {difference.corrects or difference.adds}")
     for problem in problems:
         print(f"\n{problem}")
     skipped = sum(result.is_skipped for result in results)

@@ -62,7 +62,7 @@ def test_the_settings_name_the_last_recorded_release_and_explain_each_difference
     for entries in settings["differences"].values():
         for entry in entries:
             difference = Difference(**entry)
-            assert difference.fails_with and difference.corrects
+            assert difference.fails_with and bool(difference.corrects) != bool(difference.adds)
 
 
 @pytest.mark.full
