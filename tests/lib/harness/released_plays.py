@@ -77,7 +77,7 @@ def read_report(path: Path, file: str) -> list[Result]:
     results = []
     for case in ElementTree.parse(path).iter("testcase"):
         classes = case.attrib["classname"].removeprefix(module).replace(".", "::")
-        failures = [element.attrib["message"] for element in case if element.tag in ("failure", "error")]
+        failures = [_read_failure(element) for element in case if element.tag in ("failure", "error")]
         result = Result(
             test=f"{file}{classes}::{case.attrib['name']}",
             failure="\n".join(failures) if failures else None,
@@ -85,6 +85,12 @@ def read_report(path: Path, file: str) -> list[Result]:
         )
         results.append(result)
     return results
+
+
+def _read_failure(element: ElementTree.Element) -> str:
+    """Return the error lines of a failure's traceback, or else its message, which pytest shortens."""
+    lines = [line[1:].strip() for line in (element.text or "").splitlines() if line.startswith("E ")]
+    return "\n".join(lines) or element.attrib["message"]
 
 
 def run_part(tree: Path, part: str) -> list[Result]:
