@@ -64,7 +64,7 @@ def _read_real_usage(handle: Any) -> dict[str, bool]:
     """Return SIGN, DECRYPT and DERIVE according to a private key's allowed mechanisms, or nothing without those."""
     try:
         allowed = handle[Attribute.ALLOWED_MECHANISMS]
-    except (PKCS11Error, NotImplementedError):
+    except (PKCS11Error, NotImplementedError):  # The attribute is optional; the reported usage then stands.
         return {}
 
     decrypting = {Mechanism.RSA_PKCS_OAEP, Mechanism.RSA_X_509}
