@@ -4,7 +4,9 @@
 
 """Install a package from conda-forge with py-rattler, for tests/tools/conda-forge.
 
-conda_install.py DIRECTORY PACKAGE=VERSION CACHE_DIRECTORY
+conda_install.py DIRECTORY PACKAGE=VERSION CACHE_DIRECTORY PLATFORM
+
+An empty PLATFORM means this machine's.
 """
 
 from __future__ import annotations
@@ -16,12 +18,17 @@ from pathlib import Path
 import rattler
 
 
-async def install(prefix: Path, package: str, cache: Path) -> None:
+async def install(prefix: Path, package: str, cache: Path, platform_name: str) -> None:
+    platform = rattler.Platform(platform_name) if platform_name else rattler.Platform.current()
     gateway = rattler.Gateway(cache_dir=cache / "index")
     virtual_packages = rattler.VirtualPackage.detect()
-    records = await rattler.solve(["conda-forge"], [package], gateway=gateway, virtual_packages=virtual_packages)
-    await rattler.install(records, prefix, cache_dir=cache / "packages", show_progress=False)
+    if platform.is_windows:
+        virtual_packages = [rattler.GenericVirtualPackage(rattler.PackageName("__win"), rattler.Version("10"), "0")]
+    records = await rattler.solve(
+        ["conda-forge"], [package], platforms=[platform, "noarch"], gateway=gateway, virtual_packages=virtual_packages
+    )
+    await rattler.install(records, prefix, cache_dir=cache / "packages", platform=platform, show_progress=False)
 
 
 if __name__ == "__main__":
-    asyncio.run(install(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3])))
+    asyncio.run(install(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3]), sys.argv[4]))
