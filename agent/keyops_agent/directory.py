@@ -4,12 +4,14 @@
 
 """Read a recovery agent's directory of keys and certificates.
 
-The playbook ``enrol`` and the command ``keyops-agent enrol`` create the same layout.
+The playbook ``enrol`` and the command ``keyops-agent enrol`` create the same layout. A copy of it works under any path
+and on any system. New keys decrypt no existing share, so the first advice for anything missing is to restore it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import os
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, cast
@@ -17,16 +19,20 @@ from typing import Any, cast
 import yaml
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from keyops_agent import moved_paths
+from keyops_agent.moved_paths import SETTINGS_FILE
 
 #: By kind of key, as the option names have it, the stem of its file names.
 KEY_KINDS = {"encryption": "encryption", "signing": "signing", "wrapping": "wrapping", "post_quantum": "post-quantum"}
+#: Where agent directories are searched for, in order of preference. Copying or unpacking often adds a level or two.
+_SEARCH_PATTERNS = ("*/signing.pem", "signing.pem", "[!.]*/[!.]*/signing.pem", "[!.]*/[!.]*/[!.]*/signing.pem")
 
 
 @dataclass(frozen=True)
@@ -81,34 +87,133 @@ def needs_pin(key: str) -> bool:
     return KeyLocation.parse(key).needs_pin
 
 
+def advise_restoring(path: Path | None = None) -> str:
+    """Return the remedy for missing keys. ``path`` is where they belong, by default ``~/keyops``."""
+    return (
+        f"Restore your keys: copy their whole directory from your backup or your old computer to {path or _get_home()}. "
+        "If you have no copy, call the officer: new keys cannot answer letters for the old ones"
+    )
+
+
+def _get_home() -> Path:
+    return Path.home() / "keyops"
+
+
+def _explain_no_keys(path: Path) -> OptionError:
+    """Return the error for a directory that has no agent's keys."""
+    archive = min(path.glob("[!.]*.zip"), default=None)
+    hint = f"If {archive.name} there is your backup, unpack it. " if archive else ""
+    return OptionError(
+        f"your keys were not found in {path}. {hint}{advise_restoring(path)}. If they are elsewhere on this computer, "
+        "name their directory with --dir. Only if you are a new agent, run keyops-agent enrol NAME"
+    )
+
+
 def read(path: Path) -> AgentDirectory:
     """Read an agent's name and key locations from a directory. Raise OptionError if no agent has enrolled there."""
     if not (path / "signing.pem").is_file():
-        raise OptionError(f"no agent has enrolled in {path}; name the directory with --dir, or run keyops-agent enrol")
+        raise _explain_no_keys(path)
 
-    settings = read_yaml(path / "places.yml")
+    settings = read_settings(path)
     keys = {}
     for kind, stem in KEY_KINDS.items():
         if (path / f"{stem}.pem").exists():
-            keys[kind] = settings.get(f"keyops_agent_{kind}_key") or str(path / f"{stem}.key")
+            keys[kind] = settings.get(f"{kind}_key") or str(path / f"{stem}.key")
 
     name = read_yaml(path / "agent.yml").get("name", path.name)
     return AgentDirectory(path, str(name), keys)
 
 
+def read_settings(path: Path) -> dict[str, str]:
+    """Return what enrolment has recorded, such as ``signing_key``, with the paths that are valid on this computer."""
+    variables = read_yaml(path / SETTINGS_FILE)
+    settings = {str(name).removeprefix("keyops_agent_"): str(value or "") for name, value in variables.items()}
+    for kind in KEY_KINDS:
+        recorded = settings.get(f"{kind}_key")
+        if not recorded:
+            continue
+        locate = moved_paths.locate_file if KeyLocation.parse(recorded).file else moved_paths.locate_card_key
+        settings[f"{kind}_key"] = locate(path, recorded)
+    return settings
+
+
 def list_agent_directories(chosen: Path | None) -> list[AgentDirectory]:
-    """Return the chosen agent directory, or else all agent directories below ``~/keyops``.
+    """Return the chosen agent directory, or else all below ``chosen`` or ``~/keyops``, with the preferred ones first.
 
     An agent who has enrolled again has several. OptionError is raised if there is none.
     """
-    home = Path.home() / "keyops"
-    if chosen:
+    if chosen and (chosen / "signing.pem").is_file():
         return [read(chosen)]
 
-    paths = sorted(certificate.parent for certificate in home.glob("*/signing.pem"))
-    if not paths:
-        return [read(home)]
-    return [read(path) for path in paths]
+    root = chosen or _get_home()
+    directories = []
+    errors = []
+    for pattern in _SEARCH_PATTERNS:
+        for certificate in sorted(root.glob(pattern)):
+            try:
+                agent_dir = read(certificate.parent)
+                _require_files(agent_dir, [agent_dir.get_file_path("encryption", "pem")])
+            except (OptionError, KeyNotFound) as error:  # the remains of a failed copy must not hide a complete one
+                errors.append(error)
+            else:
+                directories.append(agent_dir)
+    if not directories:
+        raise errors[0] if errors else _explain_no_keys(root)
+    return directories
+
+
+def choose_only(directories: Sequence[AgentDirectory]) -> AgentDirectory:
+    """Return the first result of ``list_agent_directories``. Raise OptionError if others are at the same depth."""
+    depth = len(directories[0].path.parts)
+    paths = [str(agent_dir.path) for agent_dir in directories if len(agent_dir.path.parts) == depth]
+    if len(paths) > 1:
+        raise OptionError(f"choose a directory with --dir: {', '.join(paths)}")
+    return directories[0]
+
+
+def locate_enrolment(path: Path) -> Path:
+    """Return the directory in which to enrol: ``path``, unless its backup was restored one level too deep."""
+    candidates = (path, path / path.name, path.parent / path.parent.name / path.name)
+    return next((candidate for candidate in candidates if (candidate / "signing.pem").is_file()), path)
+
+
+def require_complete(agent_dir: AgentDirectory) -> None:
+    """Raise KeyNotFound unless all certificates that ``agent.yml`` lists are present, and so are their keys."""
+    published = read_yaml(agent_dir.path / "agent.yml")
+    kinds = [kind for kind in KEY_KINDS if f"{kind}_certificate" in published]
+    _require_files(agent_dir, [agent_dir.get_file_path(kind, "pem") for kind in kinds])
+    require_keys(agent_dir, list(agent_dir.keys))
+
+
+def require_keys(agent_dir: AgentDirectory, kinds: Sequence[str]) -> None:
+    """Raise KeyNotFound if the file or the card's library is missing for one of these kinds of key."""
+    keys = [key for kind, key in agent_dir.keys.items() if kind in kinds]
+    _require_files(agent_dir, [key for key in keys if key in agent_dir.key_files])
+    for key in keys:
+        library = "" if key in agent_dir.key_files else moved_paths.get_library(key)
+        if library and not os.path.isfile(library):
+            raise KeyNotFound(
+                f"the software of your card was not found: there is no {library} on this computer. Install it. If this "
+                "error remains, name its PKCS#11 library once: keyops-agent check --card-library FILE"
+            )
+
+
+def _require_files(agent_dir: AgentDirectory, paths: Sequence[str]) -> None:
+    missing = [path for path in paths if not os.path.exists(path)]
+    if missing:
+        raise KeyNotFound(f"files of your keys are missing: {', '.join(missing)}. {advise_restoring(agent_dir.path)}")
+
+
+def replace_card_library(agent_dir: AgentDirectory, library: Path) -> AgentDirectory:
+    """Return the directory with this library for all keys on a card. Nothing is saved."""
+    card_keys = {kind: key for kind, key in agent_dir.keys.items() if key not in agent_dir.key_files}
+    if not card_keys:
+        raise OptionError("--card-library: none of your keys is on a card; omit this option")
+
+    keys = dict(agent_dir.keys)
+    for kind, key in card_keys.items():
+        keys[kind] = moved_paths.replace_library(key, str(library))
+    return AgentDirectory(agent_dir.path, agent_dir.name, keys)
 
 
 def read_yaml(path: Path) -> dict[str, Any]:

@@ -43,7 +43,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
     private_key,
 )
 from keyops_agent.dialogue import UnlockedKeyOptions
-from keyops_agent.directory import KEY_KINDS, AgentDirectory, fill_defaults, read_yaml
+from keyops_agent.directory import KEY_KINDS, AgentDirectory, fill_defaults, read_yaml, require_keys
+from keyops_agent.moved_paths import SETTINGS_FILE
 
 
 class _CertificateOptions(certificates_protocol.Options):
@@ -92,15 +93,29 @@ def require_kem(agent_dir: AgentDirectory, options: AgentKeyOptions, algorithm: 
 
 def save_added_post_quantum_key(agent_dir: AgentDirectory) -> None:
     """Note the ML-KEM key's path for an agent with a card who had enrolled without such a key."""
-    settings = read_yaml(agent_dir.path / "places.yml")
+    settings = read_yaml(agent_dir.path / SETTINGS_FILE)
     if "post_quantum" in agent_dir.keys and settings.get("keyops_agent_post_quantum_key") == "":
         settings["keyops_agent_post_quantum_key"] = agent_dir.keys["post_quantum"]
         _save_settings(agent_dir, settings)
 
 
+def save_key_locations(agent_dir: AgentDirectory) -> None:
+    """Record where the agent's keys are on this computer, and keep the other settings."""
+    settings = read_yaml(agent_dir.path / SETTINGS_FILE)
+    for kind, key in agent_dir.keys.items():
+        settings[f"keyops_agent_{kind}_key"] = key
+    _save_settings(agent_dir, settings)
+
+
+def require_certified_keys(agent_dir: AgentDirectory) -> None:
+    """Raise KeyNotFound if a key that has a certificate is missing: enrolment must not generate another for it."""
+    certified = [kind for kind in agent_dir.keys if os.path.exists(agent_dir.get_file_path(kind, "pem"))]
+    require_keys(agent_dir, certified)
+
+
 def _save_settings(agent_dir: AgentDirectory, settings: Mapping[str, str]) -> None:
     content = yaml.safe_dump(settings, width=1000).encode()
-    safe_files.replace(safe_files.NewFile(str(agent_dir.path / "places.yml"), content))
+    safe_files.replace(safe_files.NewFile(str(agent_dir.path / SETTINGS_FILE), content))
 
 
 def generate_keys(
@@ -131,8 +146,7 @@ def generate_keys(
     csr_options = csr_protocol.Options(keys=csr_items, state_dir=state_dir, policy=None)
     csr.run(HostTask(csr_options))
 
-    has_card = len(agent_dir.key_files) < len(agent_dir.keys)
-    if has_card:
+    if any(key != agent_dir.get_file_path(kind, "key") for kind, key in agent_dir.keys.items()):
         settings = {f"keyops_agent_{kind}_key": agent_dir.keys.get(kind, "") for kind in KEY_KINDS}
         for kind, algorithm in algorithms.items():
             settings[f"keyops_agent_{kind}_algorithm"] = algorithm
