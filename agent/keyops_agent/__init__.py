@@ -11,11 +11,4 @@ shadows an installed collection, and an installed collection never replaces it.
 import os
 import sys
 
-# This runs before the imports of POSIX-only modules, whichever way the command is started.
-if sys.platform == "win32":
-    sys.exit(
-        "Error: keyops-agent does not run on Windows itself; it needs the Windows Subsystem for Linux (WSL). "
-        "Run 'wsl --install' as an administrator, and then install and run keyops-agent in the Linux terminal."
-    )
-
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "_bundled"))

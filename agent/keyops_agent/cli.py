@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import re
-import resource
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TypedDict
@@ -40,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from keyops_agent import answering, dialogue, directory, listings, passphrases, waiting_letters
+from keyops_agent import answering, dialogue, directory, listings, passphrases, system, waiting_letters
 from keyops_agent.dialogue import print_lines
 from keyops_agent.directory import KEY_KINDS, AgentDirectory
 from keyops_agent.questions import read_question
@@ -75,7 +74,7 @@ class _Commands(click.Group):
 
     def invoke(self, ctx: click.Context) -> object:
         """Run the chosen command with core dumps disabled, and report expected errors without a traceback."""
-        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+        system.prepare_process()
         dialogue.escape_unprintable_output()
         try:
             return super().invoke(ctx)
@@ -96,6 +95,7 @@ def _list_directories(chosen: Path | None) -> list[AgentDirectory]:
     """
     directories = directory.list_agent_directories(chosen)
     for agent_dir in directories:
+        print_lines(*system.protect_directory(agent_dir.path, agent_dir.key_files))
         was_finished = passphrases.finish_pending_change(agent_dir)
         if was_finished:
             print_lines(
@@ -407,7 +407,7 @@ def enrol(
     check_name(name, "NAME", max_length=50)
     requested = dict(algorithms)
     enrolment.check_algorithms(requested)
-    path = chosen or Path.home().resolve() / "keyops" / re.sub(r"^\.|/", "_", name)
+    path = chosen or Path.home().resolve() / "keyops" / system.build_directory_name(name)
     settings = _read_key_settings(path)
     agent_dir = AgentDirectory(path, name, _choose_key_locations(path, settings, keys))
     if (path / "agent.yml").exists():
@@ -435,6 +435,7 @@ def enrol(
         unlocked = dialogue.UnlockedKeyOptions(**options, key_ring=ring)
         enrolment.certify(agent_dir, unlocked, days, kem=key_algorithms["post_quantum"])
     enrolment.save_added_post_quantum_key(agent_dir)
+    print_lines(*system.protect_directory(agent_dir.path, agent_dir.key_files))
 
     public_file = enrolment.write_public_file(agent_dir)
     print_lines(f"Send to the officer: {public_file}", "Keep the other files secret, and back them up.")

@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import textwrap
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -276,8 +275,11 @@ def renew(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int) -> 
     certify(agent_dir, options, days, "pem.new")
 
     for kind in agent_dir.keys:
-        shutil.copyfile(agent_dir.get_file_path(kind, "pem"), agent_dir.get_file_path(kind, "pem.old"))
-        os.replace(agent_dir.get_file_path(kind, "pem.new"), agent_dir.get_file_path(kind, "pem"))
+        path = agent_dir.get_file_path(kind, "pem")
+        old = safe_files.NewFile(f"{path}.old", safe_files.read_file(path), 0o644)
+        new = safe_files.NewFile(path, safe_files.read_file(f"{path}.new"), 0o644)
+        safe_files.replace_all([old, new])
+        safe_files.remove(f"{path}.new")
 
 
 def write_public_file(agent_dir: AgentDirectory) -> Path:

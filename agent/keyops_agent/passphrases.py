@@ -10,15 +10,14 @@ finishes a committed change and discards an uncommitted one.
 
 from __future__ import annotations
 
-import fcntl
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs8
+from keyops_agent import system
 from keyops_agent.directory import AgentDirectory
 
 _COMMIT_MARKER = "passphrase-changed"
@@ -70,9 +69,6 @@ def finish_pending_change(agent_dir: AgentDirectory) -> bool:
     return is_committed
 
 
-@contextmanager
-def _locked(agent_dir: AgentDirectory) -> Iterator[None]:
+def _locked(agent_dir: AgentDirectory) -> AbstractContextManager[None]:
     """Hold an exclusive lock for the agent's directory, with the signing certificate as the lock file."""
-    with open(agent_dir.get_file_path("signing", "pem"), "rb") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
-        yield
+    return system.lock_file(agent_dir.get_file_path("signing", "pem"))

@@ -10,7 +10,6 @@ import datetime
 import itertools
 import os
 import pty
-import runpy
 import shutil
 import subprocess
 import sys
@@ -167,12 +166,6 @@ def test_an_invalid_byte_on_a_terminal_is_asked_for_again(is_secret):
             os.write(terminal, typed)
     os.close(terminal)
     assert b"Try again" in output and process.returncode == 0
-
-
-def test_windows_is_told_to_use_wsl(monkeypatch):
-    with monkeypatch.context() as patch, pytest.raises(SystemExit, match="needs the Windows Subsystem for Linux"):
-        patch.setattr(sys, "platform", "win32")
-        runpy.run_path(f"{CHECKOUT}/agent/keyops_agent/__init__.py")
 
 
 @pytest.mark.parametrize("system", ["darwin x86_64", "darwin arm64", "linux x86_64"])

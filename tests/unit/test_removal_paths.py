@@ -24,7 +24,7 @@ KEY_REMOVAL = "module_utils/_key_access/key_removal.py"
 #: Functions that remove or overwrite, and helpers that do so for any caller.
 DESTRUCTIVE = re.compile(
     r"""(.*\.)?(
-        safe_files\.(remove|replace|replace_all)
+        (safe_files|posix_files|windows_files|_file_system)\.(remove|replace|replace_all) | windows_api\.move
         | os\.(remove|removedirs|rename|renames|replace|truncate|ftruncate|O_TRUNC)
         | shutil\.(?!which$)\w+
         | importing\.remove | rotation_files\.move | calls\.init_token
@@ -54,6 +54,13 @@ SAFE = {
             "writes the same keys under a new passphrase, and commits before it removes the copies"
         ),
     },
+    "agent/keyops_agent/windows_files.py": {
+        "remove": PRIMITIVE,
+        "replace_all": PRIMITIVE,
+        "_publish_new": "never overwrites",
+        "_create_draft": TEMPORARY,
+        "remove_abandoned_files": TEMPORARY,
+    },
     "module_utils/_archiving/presealed_keys.py": {
         "remove": "the ciphertext of a key that is archived, destroyed with a permit, or was never on its token",
         "write": "the same key, sealed to newer groups",
@@ -80,6 +87,7 @@ SAFE = {
     "module_utils/_disks/relayed_keys.py": {"generate": STATE, "delete_one_time_key": STATE},
     "module_utils/_rehearsal/workspace.py": {"Workspace.remove": STATE, "Workspace._destroy_objects": FRAGMENT},
     "module_utils/_exports.py": {"write": STATE},
+    "module_utils/_fs/posix_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
     "module_utils/_fs/safe_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
     "module_utils/_tasks/csr.py": {"_write_csrs": NO_KEY},
     "module_utils/_certification/installed_certificates.py": {"store": STATE},

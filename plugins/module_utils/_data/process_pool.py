@@ -18,7 +18,6 @@ for the rest for ever, with the keys in its memory (Python 3.9, 3.11 and 3.14). 
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import os
 import pickle
 import signal
@@ -41,8 +40,8 @@ _MAX_BATCH_BYTES = 2 << 20
 
 
 def count_processes() -> int:
-    """Return the default number of worker processes, which is one per core."""
-    return _platform.count_cores()
+    """Return the default number of worker processes: one per core, or one on a system that cannot fork."""
+    return _platform.count_cores() if _platform.IS_POSIX else 1
 
 
 def count_processes_for(keys: Sequence[Any]) -> int:
@@ -177,7 +176,7 @@ def _fork_worker(work: Callable[[Any], Any], other_workers: list[_Worker]) -> _W
     task_reader, task_writer = os.pipe()
     result_reader, result_writer = os.pipe()
     with contextlib.suppress(OSError):  # a smaller pipe is only slower
-        fcntl.fcntl(result_writer, _SET_PIPE_SIZE, _PIPE_SIZE)
+        _platform.fcntl.fcntl(result_writer, _SET_PIPE_SIZE, _PIPE_SIZE)
 
     pid = os.fork()
     if pid:

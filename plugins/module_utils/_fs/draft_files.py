@@ -12,13 +12,13 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import fcntl
 import itertools
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_directories, selinux_labels
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
@@ -98,7 +98,7 @@ class Draft:
             pass
         else:
             if os.path.exists(f"/proc/self/fd/{descriptor}"):
-                fcntl.flock(descriptor, fcntl.LOCK_EX)
+                _platform.fcntl.flock(descriptor, _platform.fcntl.LOCK_EX)
                 return descriptor
             os.close(descriptor)
 

@@ -14,13 +14,13 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import fcntl
 import hashlib
 import os
 import stat
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
@@ -105,7 +105,7 @@ def _retry_until_timeout(attempt: Callable[[], bool], timeout: float) -> bool:
 def _try_lock_directory(directory: int) -> bool:
     """Try to lock an open directory, and return False if it is busy. Missing support for locks counts as success."""
     try:
-        fcntl.flock(directory, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        _platform.fcntl.flock(directory, _platform.fcntl.LOCK_EX | _platform.fcntl.LOCK_NB)
     except BlockingIOError:
         return False
     except OSError as error:
@@ -151,7 +151,7 @@ class _NamedLock:
         if not stat.S_ISREG(status.st_mode):
             raise FileError(f"{self.path} is not a regular file: remove it, and find out who created it")
         try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            _platform.fcntl.flock(file, _platform.fcntl.LOCK_EX | _platform.fcntl.LOCK_NB)
             status_at_path = os.stat(self._name, dir_fd=self._directory, follow_symlinks=False)
         except (BlockingIOError, FileNotFoundError):
             return False

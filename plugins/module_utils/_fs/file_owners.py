@@ -5,12 +5,10 @@
 
 from __future__ import annotations
 
-import grp
 import os
-import pwd
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform, _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 
 #: In check mode, the ID of a user or group that an earlier task would create. No file has this ID.
@@ -25,10 +23,10 @@ def find_owner_ids(owner: str | None, group: str | None) -> tuple[int, int]:
     """
     uid = -1
     if owner is not None:
-        uid = _resolve_id(owner, "owner", "user", lambda name: pwd.getpwnam(name).pw_uid)
+        uid = _resolve_id(owner, "owner", "user", lambda name: _platform.pwd.getpwnam(name).pw_uid)
     gid = -1
     if group is not None:
-        gid = _resolve_id(group, "group", "group", lambda name: grp.getgrnam(name).gr_gid)
+        gid = _resolve_id(group, "group", "group", lambda name: _platform.grp.getgrnam(name).gr_gid)
     return uid, gid
 
 

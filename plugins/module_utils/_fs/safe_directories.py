@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import fcntl
 import os
 import re
 import secrets
@@ -22,7 +21,7 @@ import stat
 from collections import deque
 from collections.abc import Collection, Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform, _predictions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import selinux_labels
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -272,7 +271,7 @@ def list_missing_parents(file: str) -> list[str]:
     """
     missing: list[str] = []
     path = os.path.dirname(os.path.normpath(file))
-    while os.path.isabs(path) and not os.path.lexists(path):
+    while os.path.isabs(path) and not os.path.lexists(path) and path not in missing:
         missing.insert(0, path)
         path = os.path.dirname(path)
     return missing if path.strip("/") else []
@@ -339,7 +338,7 @@ def create_temporary_file(directory: int) -> tuple[str, int]:
     while True:
         name = generate_temporary_name()
         file = os.open(name, flags, 0o600, dir_fd=directory)
-        fcntl.flock(file, fcntl.LOCK_EX)
+        _platform.fcntl.flock(file, _platform.fcntl.LOCK_EX)
         # Another run may have removed the file before it was locked.
         if os.fstat(file).st_nlink:
             return name, file
@@ -364,7 +363,7 @@ def _remove_unlocked(name: str, directory: int) -> None:
     """Remove a file, or raise OSError if it is locked."""
     file = os.open(name, os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, dir_fd=directory)
     try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        _platform.fcntl.flock(file, _platform.fcntl.LOCK_EX | _platform.fcntl.LOCK_NB)
         os.unlink(name, dir_fd=directory)
     finally:
         os.close(file)

@@ -5,13 +5,12 @@
 
 from __future__ import annotations
 
-import grp
 import os
-import pwd
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypedDict, cast
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import ExistingKey, PlannedAction
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
@@ -104,8 +103,8 @@ def _predict_mode_and_owner(decision: PlannedAction) -> _Protection:
     file = decision.existing.file if decision.existing else None
     if file is None:
         mode = spec.mode or NEW_MODE
-        owner = _get_effective_user_name()
-        group = _get_effective_group_name()
+        owner = _platform.get_user_name(os.geteuid())
+        group = _platform.get_group_name(os.getegid())
     elif decision.action == "adjust":
         mode = spec.mode or file.mode
         owner = file.owner
@@ -113,8 +112,8 @@ def _predict_mode_and_owner(decision: PlannedAction) -> _Protection:
     else:
         protection = choose_next_protection(file, spec.mode, spec.owner, spec.group)
         mode = protection["mode"]
-        owner = file.owner if protection["owner"] else _get_effective_user_name()
-        group = file.group if protection["group"] else _get_effective_group_name()
+        owner = file.owner if protection["owner"] else _platform.get_user_name(os.geteuid())
+        group = file.group if protection["group"] else _platform.get_group_name(os.getegid())
     return {"mode": f"{mode:04o}", "owner": spec.owner or owner, "group": spec.group or group}
 
 
@@ -176,17 +175,3 @@ def _describe_key(existing: ExistingKey | None) -> KeyDescription:
 def _select_facts_for_diff(facts: Mapping[str, object]) -> dict[str, object]:
     """Return the entries of a key's description that Ansible's diff shows, such as key ID and mode."""
     return {name: facts[name] for name in _DIFF_MEMBERS if name in facts}
-
-
-def _get_effective_user_name() -> str:
-    try:
-        return pwd.getpwuid(os.geteuid()).pw_name
-    except KeyError:
-        return str(os.geteuid())
-
-
-def _get_effective_group_name() -> str:
-    try:
-        return grp.getgrgid(os.getegid()).gr_name
-    except KeyError:
-        return str(os.getegid())

@@ -10,7 +10,7 @@ keys are held, archived and written in that form. A key without its seed is refu
 from __future__ import annotations
 
 import hashlib
-import os
+import platform
 import sys
 from functools import lru_cache
 
@@ -141,7 +141,7 @@ def _explain_old_library(name: str) -> str:
     prepare = offer("run the playbook prepare with keyops_post_quantum: true", "run", playbook="prepare")
     return (
         f"{name} keys need cryptography {MINIMUM_VERSION} or later, built with OpenSSL 3.5 or later as on PyPI, but "
-        f"{sys.executable} on {os.uname().nodename} has {cryptography.__version__}. If that is a managed host, "
+        f"{sys.executable} on {platform.node()} has {cryptography.__version__}. If that is a managed host, "
         f"{prepare}, and set the ansible_python_interpreter that it names. If it is the controller, run pip install "
         "--upgrade cryptography in Ansible's virtual environment"
     )

@@ -125,7 +125,7 @@ def _run_checks(checks: Iterator[Callable[[], None]]) -> list[KeyopsError]:
 def create_directories(paths: Sequence[str]) -> None:
     """Create the missing directories of keys to stage: the ``rotation_dir``, and the final one, where a CSR may go."""
     for path in paths:
-        safe_directories.create_missing_parents(path)
+        safe_files.create_missing_parents(path)
         safe_directories.create_if_missing(path)
 
 

@@ -196,7 +196,7 @@ class _Update:
         if not self._task.check_mode:
             for key in file.keys:
                 service_updates.mark_pending(key, self._task, self._state_dir)
-            safe_directories.create_missing_parents(file.path)
+            safe_files.create_missing_parents(file.path)
             protection = choose_next_protection(old, None, None, None, _MODE, _MODE)
             new = safe_files.NewFile(file.path, text.encode(), **protection, inherit_attributes=True)
             safe_files.replace_all([new], [old])

@@ -9,7 +9,7 @@ path, and ``_tokens/uri.py`` a URI, before a host uses it.
 
 from __future__ import annotations
 
-import os
+import posixpath
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -40,11 +40,11 @@ def remove_rotation_suffix(name: str) -> str:
 
 def build_rotation_base(path: str, rotation_dir: str | None) -> str:
     """Return the path to which a rotation appends its suffixes for this file."""
-    path = os.path.normpath(path)
+    path = posixpath.normpath(path)
     if not rotation_dir:
         return path
-    parent, name = os.path.split(path)
-    return os.path.join(os.path.normpath(rotation_dir), f"{os.path.basename(parent)}_{name}")
+    parent, name = posixpath.split(path)
+    return posixpath.join(posixpath.normpath(rotation_dir), f"{posixpath.basename(parent)}_{name}")
 
 
 @dataclass(frozen=True)
@@ -136,7 +136,7 @@ class _Files(StoreKind):
     def normalize(self, text: str) -> str:
         if not text.startswith("/"):
             return text
-        return "/" + os.path.normpath(text).lstrip("/")
+        return "/" + posixpath.normpath(text).lstrip("/")
 
     def get_file(self, text: str) -> str | None:
         return text
@@ -193,7 +193,7 @@ class _Tokens(StoreKind):
             key = uri.parse(text)
         except KeyReferenceError:
             return ()
-        library_name = os.path.basename(key.module_path or "")
+        library_name = posixpath.basename(key.module_path or "")
         return (key.module_path, key.serial, library_name, key.manufacturer, key.model, key.object_id, key.pin_file)
 
     def get_name(self, text: str) -> str:

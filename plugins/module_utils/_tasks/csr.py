@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     NotArchivedRefused,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
@@ -319,7 +319,7 @@ def _write_csrs(plans: Sequence[_CsrPlan], csrs: Mapping[str, bytes]) -> None:
         safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, inherit_attributes=True) for plan in to_sign
     ]
     for plan in to_sign:
-        safe_directories.create_missing_parents(new_directories.get_first_file(plan.item["key"], plan.path))
+        safe_files.create_missing_parents(new_directories.get_first_file(plan.item["key"], plan.path))
         if plan.key and plan.existing and plan.existing_content and plan.statement is None:
             plan.key.preserve_csr(plan.existing.content)
     if files:

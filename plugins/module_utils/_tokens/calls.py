@@ -12,6 +12,7 @@
 from __future__ import annotations
 
 import ctypes
+import sys
 from typing import Any
 
 # Indexes in CK_FUNCTION_LIST (PKCS#11 section 5.2, pkcs11f.h).
@@ -27,11 +28,18 @@ _NOT_SUPPORTED = 0x54  # CKR_FUNCTION_NOT_SUPPORTED
 _OS_LOCKING = 2  # CKF_OS_LOCKING_OK
 
 
-class _FunctionList(ctypes.Structure):
+class _Structure(ctypes.Structure):
+    """A PKCS#11 structure. On Windows it has no padding (pkcs11.h)."""
+
+    if sys.platform == "win32":
+        _pack_ = 1
+
+
+class _FunctionList(_Structure):
     _fields_ = (("version", ctypes.c_ubyte * 2), ("functions", ctypes.c_void_p * (_WRAP_KEY + 1)))
 
 
-class _NssArguments(ctypes.Structure):
+class _NssArguments(_Structure):
     """NSS's variant of CK_C_INITIALIZE_ARGS (nss/lib/util/pkcs11t.h)."""
 
     _fields_ = (
@@ -94,7 +102,7 @@ def can_create_objects(path: str) -> bool:
 def can_wrap_keys(path: str) -> bool:
     """Return whether the initialized library implements C_WrapKey. Without a session, nothing is wrapped."""
     zero = ctypes.c_ulong(0)
-    mechanism = (ctypes.c_ulong * 3)()  # an empty CK_MECHANISM
+    mechanism = (ctypes.c_void_p * 3)()  # an empty CK_MECHANISM
     size = ctypes.c_ulong()
     return_value = _call_library_function(path, _WRAP_KEY, zero, mechanism, zero, zero, None, ctypes.byref(size))
     return return_value != _NOT_SUPPORTED

@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenLibraryError,
     TokenMissing,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, deviations
 
 # Most hosts have no tokens, so python-pkcs11 is required only when a token is used.
@@ -121,7 +121,7 @@ def locked(state_dir: str | None, libraries: Iterable[str]) -> AbstractContextMa
     """
     if state_dir is None:
         return nullcontext()
-    return file_locks.hold(state_dir, map(os.path.realpath, libraries), _LOCK_TIMEOUT, _explain_lock_timeout)
+    return safe_files.hold_locks(state_dir, map(os.path.realpath, libraries), _LOCK_TIMEOUT, _explain_lock_timeout)
 
 
 def _explain_lock_timeout(library: str, holder: str) -> FileError:

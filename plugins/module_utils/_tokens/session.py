@@ -9,14 +9,12 @@ tried at all: a play over many hosts, run twice, must never lock a token that it
 
 from __future__ import annotations
 
-import os
-import stat
 import struct
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _logins
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _logins, _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, TokenError, WrongPin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
@@ -128,8 +126,9 @@ def read_pin_file(path: str) -> str:
         FileError: The file cannot be read.
     """
     content = safe_files.read_file(path, follow_links=True)
-    if os.stat(path).st_mode & (stat.S_IRWXO | stat.S_IWGRP):
-        raise OptionError(f"pin-source: others can read or write {path}; give it the mode 0600 or 0640")
+    if safe_files.is_open_to_others(path):
+        remedy = "give it the mode 0600 or 0640" if _platform.IS_POSIX else "keep it in your agent directory"
+        raise OptionError(f"pin-source: others can read or write {path}; {remedy}")
     try:
         pin = content.decode("utf-8").split("\n", 1)[0].rstrip("\r")
     except UnicodeDecodeError as error:

@@ -10,6 +10,7 @@ matches. It also refuses ``pin-value``, which would show in logs, and never star
 
 from __future__ import annotations
 
+import os
 import re
 from dataclasses import dataclass
 from urllib.parse import quote, unquote_to_bytes
@@ -186,7 +187,8 @@ def _decode_value(name: str, value: bytes) -> str:
 
 
 def _require_absolute_path(name: str, path: str | None) -> str | None:
-    if path is not None and not path.startswith("/"):
+    # An agent on Windows reads the URIs of hosts, and that of a card, which has a path such as C:/card.dll.
+    if path is not None and not path.startswith("/") and not os.path.isabs(path):
         raise KeyReferenceError(f"key: {name} in the PKCS#11 URI must be an absolute path")
     return path
 

@@ -24,6 +24,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Union
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.untrusted_files import (
     MAX_SIZE,
     format_path,
@@ -34,8 +35,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.untrusted_
 HEAD_SIZE = 4096
 _FILES_BETWEEN_CHECKS = 64
 _MAX_QUEUED = 200_000
-_FILE_FLAGS = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
-_DIRECTORY_FLAGS = os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC | os.O_NOFOLLOW
 
 
 @dataclass(frozen=True)
@@ -212,7 +211,7 @@ class Walk:
             return
 
         try:
-            descriptor = os.open(path, _DIRECTORY_FLAGS)
+            descriptor = os.open(path, _platform.DIRECTORY_FLAGS)
         except (FileNotFoundError, NotADirectoryError):
             return
         except OSError as error:
@@ -245,7 +244,7 @@ class Walk:
         with os.scandir(dir_fd) as entries:
             for entry in entries:
                 name = entry.name
-                flags = _FILE_FLAGS
+                flags = _platform.READ_FLAGS
                 if self._excludes is not None and self._excludes(path, name):
                     fully_read = False
                     continue

@@ -14,10 +14,10 @@ import os
 import stat
 from collections.abc import Iterable, Iterator
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
+
 #: Public keys and certificates are far smaller; a bundle of all public CAs has 250 KB.
 MAX_SIZE = 1 << 20
-
-_FLAGS = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
 
 
 def format_path(path: str) -> str:
@@ -55,7 +55,7 @@ def _read_regular_file(path: str, limit: int) -> bytes | None:
     """Return up to ``limit`` bytes of a file, or None if it is not a regular file."""
     if not stat.S_ISREG(os.stat(path).st_mode):
         return None
-    descriptor = os.open(path, _FLAGS)
+    descriptor = os.open(path, _platform.READ_FLAGS)
     try:
         status = os.fstat(descriptor)
         if not stat.S_ISREG(status.st_mode):

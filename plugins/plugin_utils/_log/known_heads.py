@@ -23,6 +23,7 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError, VaultRolledBack
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -239,7 +240,9 @@ def _remove(files: Iterable[Path]) -> None:
 
 
 def _fsync_directory(directory: Path) -> None:
-    """Flush a directory's entries to disk."""
+    """Flush a directory's entries to disk. Windows cannot open a directory for that."""
+    if not _platform.IS_POSIX:
+        return
     descriptor = os.open(directory, os.O_RDONLY)
     try:
         os.fsync(descriptor)

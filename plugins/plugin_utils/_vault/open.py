@@ -10,6 +10,7 @@ import importlib.util
 import os
 from collections.abc import Mapping
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     VaultReadOnly,
@@ -54,6 +55,8 @@ def open_vault(
         vault = _open_request_file(options, check_mode)
     elif options.get("url"):
         raise OptionError("vault.url: it is for a vault server; set vault.backend to openbao, or remove it")
+    elif not _platform.IS_POSIX:
+        raise OptionError("a SQLite vault cannot be opened on Windows; ask the officer to send the letter as a file")
     else:
         vault = _open_sqlite(options, check_mode, may_create, allow_missing)
     vault.address = describe_address(options)

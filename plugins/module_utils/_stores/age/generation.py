@@ -164,7 +164,7 @@ class AgeStorage(FileStorage):
         file = self._get_file(spec)
         if decision.action == "create":
             protection = choose_next_protection(file.file, spec.mode, spec.owner, spec.group)
-            safe_directories.create_missing_parents(file.path)
+            safe_files.create_missing_parents(file.path)
             file.add([age.build_key(os.urandom(32))], [], protection)
         elif file.file:
             safe_files.set_attributes(file.file, spec.mode, spec.owner, spec.group)

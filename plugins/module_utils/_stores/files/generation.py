@@ -244,7 +244,7 @@ class _GeneratedKey:
 def _create_files(new_keys: Sequence[_GeneratedKey]) -> list[_GeneratedKey]:
     """Create the key files, and return the keys whose path another process has taken first."""
     for new in new_keys:
-        safe_directories.create_missing_parents(new.file.path)
+        safe_files.create_missing_parents(new.file.path)
     were_created = safe_files.write_new([new.file for new in new_keys])
     return [new for new, was_created in zip(new_keys, were_created) if not was_created]
 

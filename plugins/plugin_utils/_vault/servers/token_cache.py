@@ -12,7 +12,6 @@ a killed worker blocks no other. On a system without such files (any but Linux),
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import json
 import os
 import threading
@@ -20,7 +19,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
 
 #: A token is no longer used when it expires within this many seconds.
@@ -35,6 +34,8 @@ _lock_stack: list[int] = []
 
 def _create_cache_file() -> int | None:
     """Create the cache's in-memory file and return its descriptor, or None if the system cannot create one."""
+    if not _platform.IS_POSIX:
+        return None
     try:
         return memory_file.create("keyops-tokens")
     except OSError:
@@ -111,12 +112,12 @@ def _locked(descriptor: int) -> Iterator[None]:
         _lock_stack.append(descriptor)
         try:
             if len(_lock_stack) == 1:
-                fcntl.lockf(descriptor, fcntl.LOCK_EX)
+                _platform.fcntl.lockf(descriptor, _platform.fcntl.LOCK_EX)
             yield
         finally:
             _lock_stack.pop()
             if not _lock_stack:
-                fcntl.lockf(descriptor, fcntl.LOCK_UN)
+                _platform.fcntl.lockf(descriptor, _platform.fcntl.LOCK_UN)
 
 
 def _read(descriptor: int) -> dict[str, Any]:
