@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The Win32 calls that Python lacks: access control lists (ACLs), durable renames and crash reports.
+"""The Win32 calls that Python lacks: access control lists (ACLs), durable renames, locks and crash reports.
 
 Every failure raises OSError. Security descriptors are handled in their text form, SDDL.
 """
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import ctypes
 import functools
+import msvcrt
 import os
 import re
 import sys
@@ -54,6 +55,16 @@ def move(source: str, target: str, overwrite: bool) -> None:
     if overwrite:
         flags |= _MOVEFILE_REPLACE_EXISTING
     _check(_kernel32.MoveFileExW(source, target, flags))
+
+
+def lock_byte(descriptor: int, offset: int) -> None:
+    """Lock one byte of an open file, or raise PermissionError if it is locked."""
+    _check(_kernel32.LockFile(wintypes.HANDLE(msvcrt.get_osfhandle(descriptor)), offset, 0, 1, 0))
+
+
+def unlock_byte(descriptor: int, offset: int) -> None:
+    """Release the lock of ``lock_byte``."""
+    _check(_kernel32.UnlockFile(wintypes.HANDLE(msvcrt.get_osfhandle(descriptor)), offset, 0, 1, 0))
 
 
 def create_private_directory(path: str) -> None:

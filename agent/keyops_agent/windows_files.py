@@ -16,7 +16,6 @@ from __future__ import annotations
 import contextlib
 import errno
 import hashlib
-import msvcrt
 import os
 import re
 import stat
@@ -201,15 +200,14 @@ def hold_locks(
 @contextlib.contextmanager
 def lock_open_file(descriptor: int, timeout: float, busy: KeyopsError) -> Iterator[None]:
     """Hold an exclusive lock, or raise ``busy`` after ``timeout`` seconds. Windows releases a killed process's lock."""
-    os.lseek(descriptor, _LOCK_OFFSET, os.SEEK_SET)
     try:
-        _retry(partial(msvcrt.locking, descriptor, msvcrt.LK_NBLCK, 1), timeout)
+        _retry(partial(windows_api.lock_byte, descriptor, _LOCK_OFFSET), timeout)
     except PermissionError as error:
         raise busy from error
     try:
         yield
     finally:
-        msvcrt.locking(descriptor, msvcrt.LK_UNLCK, 1)
+        windows_api.unlock_byte(descriptor, _LOCK_OFFSET)
 
 
 @contextlib.contextmanager

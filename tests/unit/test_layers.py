@@ -216,7 +216,9 @@ def list_run_time_imports(node: ast.AST) -> list[str]:
     return [name for child in ast.iter_child_nodes(node) for name in list_run_time_imports(child)]
 
 
-def test_the_agents_command_needs_no_ansible() -> None:
+@functools.cache
+def list_agent_imports() -> dict[Path, tuple[str, list[str]]]:
+    """Return, for each file that keyops-agent can load, the chain of imports that leads to it, and its own imports."""
     agent = PLUGINS.parent / "agent/keyops_agent"
     modules = set(re.findall(r'Question\("(\w+)"', (agent / "questions.py").read_text()))
     assert len(modules) > 5
@@ -225,14 +227,61 @@ def test_the_agents_command_needs_no_ansible() -> None:
         PLUGINS / side / "_tasks" / f"{name}.py" for side in ("plugin_utils", "module_utils") for name in modules
     ]
     importers = dict.fromkeys(waiting, "keyops-agent")
+    imports = {}
     while waiting:
         path = waiting.pop()
-        for name in list_run_time_imports(ast.parse(path.read_text())):
-            assert name.split(".")[0] != "ansible", f"{importers[path]} -> {path.name} imports {name}"
+        names = list_run_time_imports(ast.parse(path.read_text()))
+        imports[path] = (f"{importers[path]} -> {path.name}", names)
+        for name in names:
             file = PLUGINS / (name.removeprefix(PREFIX).replace(".", "/") + ".py")
             if name.startswith(PREFIX) and file.exists() and file not in importers:
                 importers[file] = f"{importers[path]} -> {path.name}"
                 waiting.append(file)
+    return imports
+
+
+def test_the_agents_command_needs_no_ansible() -> None:
+    for chain, names in list_agent_imports().values():
+        assert "ansible" not in {name.split(".")[0] for name in names}, chain
+
+
+POSIX_MODULES = {
+    "crypt",
+    "curses",
+    "fcntl",
+    "grp",
+    "posix",
+    "pty",
+    "pwd",
+    "readline",
+    "resource",
+    "syslog",
+    "termios",
+    "tty",
+}
+#: Imports the modules in its arguments without the parts of the standard library that Windows lacks.
+IMPORT_WITHOUT_POSIX = """
+import importlib, os, shutil, signal, subprocess, sys, tempfile
+sys.modules.update(fcntl=None, grp=None, pwd=None, resource=None)
+del os.O_CLOEXEC, os.O_DIRECTORY, os.O_NOCTTY, os.O_NOFOLLOW, os.O_NONBLOCK, signal.SIGKILL, signal.SIGALRM
+del os.fchown, os.fork, os.getegid, os.geteuid, os.getuid, os.pread, os.pwrite, os.register_at_fork, os.uname
+for name in sys.argv[1:]:
+    importlib.import_module(name)
+"""
+
+
+def test_the_agent_imports_no_module_that_windows_lacks() -> None:
+    for path, (chain, names) in list_agent_imports().items():
+        if path.name not in ("_platform.py", "posix_system.py"):
+            assert not POSIX_MODULES & {name.split(".")[0] for name in names}, chain
+        assert path.name == "system.py" or "keyops_agent.posix_system" not in names, chain
+
+
+def test_the_agents_shared_code_loads_without_posix() -> None:
+    shared = [path.relative_to(PLUGINS) for path in list_agent_imports() if PLUGINS in path.parents]
+    names = [PREFIX + ".".join(path.with_suffix("").parts) for path in shared]
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+    subprocess.run([sys.executable, "-c", IMPORT_WITHOUT_POSIX, *names], check=True, env=environment)
 
 
 def test_every_layer_is_named_here() -> None:
