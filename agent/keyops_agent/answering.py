@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     AnyHostReply,
     HostFailed,
     HostReply,
+    SendStep,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
@@ -111,7 +112,6 @@ def perform_step(vault: Vault, question: Question, options: AgentOptions, on_row
     Args:
         on_rows: Is called after each call to the host code, with the number of key shares that this call has handled.
     """
-    controller_side = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{question.module}")
     host_side = importlib.import_module(f"{_PLUGINS}.module_utils._tasks.{question.module}")
     params = {**options, **question.options}
 
@@ -132,8 +132,16 @@ def perform_step(vault: Vault, question: Question, options: AgentOptions, on_row
         raw = {**outcome.extra, "changed": outcome.changed, "results": outcome.results, "warnings": outcome.warnings}
         return HostReply(outcome.changed, outcome.results, outcome.relay, raw)
 
-    actor = f"{options['agent']}@{socket.gethostname()}"
-    task = ControllerTask(params, vault, False, "localhost", actor, call_host_side, transport="local")
+    return run_controller_side(vault, question.module, params, call_host_side, check_mode=False)
+
+
+def run_controller_side(
+    vault: Vault, module: str, params: Mapping[str, object], call_host_side: SendStep, check_mode: bool
+) -> TaskResult:
+    """Run the controller code of an Ansible module in this process, and return its result."""
+    controller_side = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{module}")
+    actor = f"{params['agent']}@{socket.gethostname()}"
+    task = ControllerTask(params, vault, check_mode, "localhost", actor, call_host_side, transport="local")
     return controller_side.run(task)
 
 

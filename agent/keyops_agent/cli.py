@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TypedDict
 
@@ -18,12 +19,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AgentUnknown,
     FileError,
+    FileNotAllowed,
     KeyopsError,
     ObjectNotFound,
     OptionError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name, escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
@@ -39,10 +41,21 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from keyops_agent import answering, dialogue, directory, listings, passphrases, system, waiting_letters
+from keyops_agent import (
+    answering,
+    dialogue,
+    directory,
+    guidance,
+    listings,
+    passphrases,
+    prechecks,
+    system,
+    waiting_letters,
+    wording,
+)
 from keyops_agent.dialogue import print_lines
 from keyops_agent.directory import KEY_KINDS, AgentDirectory
-from keyops_agent.questions import read_question
+from keyops_agent.questions import Question, read_question
 
 _PATH = click.Path(resolve_path=True, path_type=Path)
 _DEFAULT_ALGORITHMS = {
@@ -69,23 +82,43 @@ class _AnswerOptions(TypedDict):
     allow_file: bool
 
 
+@contextmanager
+def _report_errors() -> Iterator[None]:
+    """End the program without a traceback if the agent stops, or an expected error occurs."""
+    try:
+        yield
+    except dialogue.Stopped:
+        print_lines("Stopped, as you wish. Nothing was signed or changed, and you can start again at any time.")
+        raise click.exceptions.Exit(1) from None
+    except (KeyopsError, OSError) as error:
+        raise click.ClickException(wording.explain(error)) from None
+
+
 class _Commands(click.Group):
     """A command group that disables core dumps, and reports expected errors without a traceback."""
 
-    def invoke(self, ctx: click.Context) -> object:
-        """Run the chosen command with core dumps disabled, and report expected errors without a traceback."""
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Prepare the process, and parse the arguments, after supplying the command if the agent has typed none."""
         system.prepare_process()
         dialogue.escape_unprintable_output()
-        try:
+        with _report_errors():
+            if not ctx.resilient_parsing:  # it is set during a shell's completion
+                args = guidance.complete_arguments(ctx, args, self.commands)
+        return super().parse_args(ctx, args)
+
+    def invoke(self, ctx: click.Context) -> object:
+        """Run the chosen command, and report expected errors without a traceback."""
+        with _report_errors():
             return super().invoke(ctx)
-        except (KeyopsError, OSError) as error:
-            raise click.ClickException(escape_controls(str(error))) from None
 
 
 @click.group(cls=_Commands)
 @click.version_option(package_name="keyops-agent")
 def main() -> None:
-    """Act as a recovery agent of a keyops.lifecycle archive."""
+    """Act as a recovery agent of a keyops.lifecycle archive.
+
+    A letter in place of COMMAND is answered. Without arguments, a menu is shown.
+    """
 
 
 def _list_directories(chosen: Path | None) -> list[AgentDirectory]:
@@ -107,6 +140,8 @@ def _list_directories(chosen: Path | None) -> list[AgentDirectory]:
 def _choose_directory(chosen: Path | None) -> AgentDirectory:
     """Return the key directory that ``--dir`` names, or the agent's only one. Raise OptionError if there are more."""
     directories = _list_directories(chosen)
+    if len(directories) > 1 and guidance.is_guided():
+        return dialogue.choose("Which of your keys?", {str(agent_dir.path): agent_dir for agent_dir in directories})
     if len(directories) > 1:
         paths = ", ".join(str(agent_dir.path) for agent_dir in directories)
         raise OptionError(f"choose a directory with --dir: {paths}")
@@ -147,11 +182,11 @@ def answer(
     else:
         files = [os.path.realpath(path) for path in letter]
         directories = _list_directories(chosen)
-        reply_directory = output or Path(files[0]).parent
+        reply_directory = output or guidance.choose_reply_directory(Path(files[0]))
         failure = _answer_file(directories, files, reply_directory, options)
 
     if failure:
-        raise click.ClickException(escape_controls(f"the step is incomplete, and your reply says so: {failure}"))
+        raise click.ClickException(f"the step is incomplete, and your reply says so: {wording.reword(failure)}")
 
 
 @main.command("show")
@@ -198,7 +233,11 @@ def _print_summary(agent_dir: AgentDirectory, lines: Sequence[listings.Line], le
     """
     summary = listings.summarize(lines)
     print_lines(*summary.lines)
-    if summary.is_cut:
+    if summary.is_cut and guidance.is_guided():
+        print_lines(
+            'Not everything is shown. To list it all, start the program alone, and choose "Read a whole letter".'
+        )
+    elif summary.is_cut:
         command = dialogue.format_command(["keyops-agent", "show", *letter_arguments, "--dir", str(agent_dir.path)])
         dialogue.print_in_full([f"Not everything is shown. To list it all without signing, run: {command}"])
 
@@ -258,14 +297,16 @@ def _answer_file(directories: list[AgentDirectory], files: list[str], output: Pa
     agent_dir = _find_addressee(directories, letter)
 
     reply_name = f"{letter.build_file_name()}.reply"
-    if not os.access(output, os.W_OK) or not output.is_dir():
-        raise FileError(f"the reply cannot be written to {output}; name a directory with --output")
+    try:
+        prechecks.require_writable(output)
+    except FileError as error:
+        raise FileError(f"{error}; save the letter elsewhere, or name a directory with --output") from error
     if any(output.glob(f"{reply_name}*.txt")):
         print_lines("You have answered this letter before. A new reply replaces that file.")
 
     envelope, failure = _answer_interactively(agent_dir, vault, letter, files, signed, **options)
 
-    greeting = f"Reply of {agent_dir.name}. Save this text in the inbox, and run the playbook agents."
+    greeting = f"Reply of {agent_dir.name}. Send it to the officer, who saves it in the inbox."
     reply_files = armour.write(armour.REPLY, armour.Message(envelope, signed), str(output / reply_name), greeting)
     for path in reply_files:
         print_lines(f"Send to the officer: {path}")
@@ -284,9 +325,10 @@ def _answer_on_server(
     Returns:
         A description of what remains undone of the task, or "" if there is nothing.
     """
-    if not letter_id and options["decline"] is None:
-        _print_waiting_letters(agent_dir, vault)
-        return ""
+    if not letter_id and (guidance.is_guided() or options["decline"] is None):
+        letter_id = _offer_waiting_letters(agent_dir, vault)
+        if not letter_id:
+            return ""
 
     letter = _find_letter(agent_dir, vault, letter_id)
     letter_arguments = [letter_id]
@@ -299,15 +341,44 @@ def _answer_on_server(
     return failure
 
 
-def _print_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> None:
-    """Print the ID and purpose of each unanswered letter (a task sent to this recovery agent) on a vault server."""
+def _offer_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> str:
+    """List the agent's unanswered letters on a vault server. Return the ID that a guided agent chooses, or ""."""
     waiting = _list_waiting_letters(agent_dir, vault)
     if not waiting:
         print_lines("No letter is waiting for you.")
-        return
+        return ""
 
     print_lines(*waiting_letters.format_letters(vault, waiting))
+    if guidance.is_guided():
+        return dialogue.choose("Which letter?", {sent.letter_id[:12]: sent.letter_id[:12] for sent in waiting})
     print_lines("Answer one with: keyops-agent answer ID")
+    return ""
+
+
+def _confirm_exposure(question: Question) -> bool:
+    """Return whether an agent who has not given --allow-file allows a key to leave its hardware token."""
+    if question.exposes_token_key and guidance.is_guided():
+        dialogue.require_yes("Do your organization's rules allow such a key to be recovered outside a hardware token?")
+        return True
+    if question.needs_allow_file:
+        raise FileNotAllowed(
+            "a key from a hardware token would become readable. Add --allow-file only if your organization's rules "
+            "allow that; otherwise ask the officer for a request that recovers it inside a token"
+        )
+    return False
+
+
+def _require_codes(question: Question) -> None:
+    """Explain whom to call and how to refuse, and prompt for each of a letter's codes."""
+    if not question.codes:
+        return
+    refusal = 'start the program alone, and choose "Decline a letter"' if guidance.is_guided() else "--decline REASON"
+    print_lines(
+        "To agree, get each code from a person you know, in person or at a telephone number you already have, never "
+        f"from a message. To stop, type no. To refuse: {refusal}"
+    )
+    for caller, digest in question.codes:
+        dialogue.require_code(caller, digest)
 
 
 def _answer_interactively(
@@ -340,18 +411,16 @@ def _answer_interactively(
             print_lines(
                 "This does not withdraw an approval that you have sent. If you have sent one, call the officer."
             )
+            prechecks.require_keys(agent_dir, ["signing"])
             dialogue.unlock_keys(agent_dir, ring)
             envelope = answering.sign_answer(agent_dir, ring.keys["signing_key"], letter, DECLINED, decline, {})
             return envelope, ""
 
         question = read_question(vault, letter)
         _print_summary(agent_dir, question.lines, letter_arguments)
-        if question.codes:
-            print_lines(
-                "To agree, get each code by telephone or in person, never from a message. To refuse: --decline REASON"
-            )
-        for caller, digest in question.codes:
-            dialogue.require_code(caller, digest)
+        prechecks.require_answerable(agent_dir, vault, letter, question)
+        allow_file = allow_file or _confirm_exposure(question)
+        _require_codes(question)
 
         key_options = dialogue.unlock_keys(agent_dir, ring)
         options = answering.AgentOptions(**key_options, allow_file=allow_file)
@@ -365,7 +434,7 @@ def _answer_interactively(
             result = error.result
 
         for warning in result.get("warnings", ()):
-            print_lines(f"Warning: {warning}")
+            print_lines(f"Warning: {wording.reword(warning)}")
         failure = answering.explain_failure(result)
         outcome = FAILED if failure else DONE
         envelope = answering.sign_answer(agent_dir, ring.keys["signing_key"], letter, outcome, failure, signed)
@@ -414,6 +483,13 @@ def enrol(
         enrolled_name = _choose_directory(path).name
         if enrolled_name != name:
             raise OptionError(f"{enrolled_name} has enrolled in {path}; name another directory with --dir")
+
+    prechecks.require_cards(agent_dir)
+    existing_parent = next(parent for parent in (path, *path.parents) if parent.exists())
+    if not existing_parent.is_dir() or not os.access(existing_parent, os.W_OK):
+        raise FileError(f"your keys cannot be written to {existing_parent}; name another directory with --dir")
+    if "post_quantum" in requested and "post_quantum" not in agent_dir.keys:
+        raise OptionError("--algorithm: the post-quantum key is omitted; name its file with --key post_quantum PATH")
 
     has_key_file = any(os.path.exists(key_file) for key_file in agent_dir.key_files)
     pin = dialogue.ask_pin(agent_dir)
@@ -473,6 +549,9 @@ def renew(chosen: Path | None, days: int) -> None:
     from keyops_agent import enrolment  # lazy: about 140 ms, as in enrol
 
     agent_dir = _choose_directory(chosen)
+    enrolment.require_renewable(agent_dir)
+    prechecks.require_keys(agent_dir)
+    prechecks.require_writable(agent_dir.path)
     with KeyRing() as ring:
         options = dialogue.unlock_keys(agent_dir, ring)
         enrolment.check_keys(agent_dir, options)
@@ -490,6 +569,8 @@ def passphrase(chosen: Path | None) -> None:
     if not agent_dir.key_files:
         raise OptionError("all your keys are on a card; change its PIN with the card's own tool")
 
+    prechecks.require_key_files(agent_dir)
+    prechecks.require_writable(agent_dir.path)
     old_passphrase = dialogue.ask_verified_passphrase(agent_dir)
     new_passphrase = dialogue.ask_new_passphrase()
     passphrases.change(agent_dir, old_passphrase, new_passphrase)
@@ -503,6 +584,7 @@ def check(chosen: Path | None) -> None:
     from keyops_agent import enrolment  # lazy: about 140 ms, as in enrol
 
     agent_dir = _choose_directory(chosen)
+    prechecks.require_keys(agent_dir)
     with KeyRing() as ring:
         options = dialogue.unlock_keys(agent_dir, ring)
         enrolment.check_keys(agent_dir, options)

@@ -12,10 +12,12 @@ from __future__ import annotations
 import contextlib
 import io
 import os
+import re
 import shlex
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from typing import TypeVar
 
 import click
 
@@ -43,6 +45,17 @@ _MAX_LINE_LENGTH = 1000
 _MAX_INPUT_SIZE = 65536
 _NO_INPUT_MESSAGE = "no input; run this in a terminal"
 _DECRYPTION_FAILED_MESSAGE = "the passphrase is wrong. If you have forgotten it, the officer must report you as lost"
+_REFUSALS = ("n", "no", "quit", "exit", "cancel", "stop")
+#: A passphrase is very weak if fewer characters remain without repetitions, keyboard runs and the commonest words.
+_MIN_UNPREDICTABLE_LENGTH = 11
+_COMMON_WORDS = re.compile(r"p[a@]ssw[o0]r[dt]|passphrase|keyops|welcome|letmein|iloveyou|(?:19|20)\d\d")
+_KEYBOARD_RUNS = "01234567890 9876543210 abcdefghijklmnopqrstuvwxyz qwertyuiop qwertzuiop azerty asdfghjkl zxcvbnm"
+
+_Choice = TypeVar("_Choice")
+
+
+class Stopped(Exception):
+    """The agent has answered a prompt with "no", Ctrl-C or Ctrl-D. Every prompt precedes a command's changes."""
 
 
 class UnlockedKeyOptions(AgentKeyOptions):
@@ -55,6 +68,11 @@ def escape_unprintable_output() -> None:
     """Print the characters that the terminal's encoding lacks as escapes, instead of failing on a name."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")
+
+
+def is_terminal() -> bool:
+    """Return whether both the input and the output are a terminal."""
+    return all(stream is not None and stream.isatty() for stream in (sys.stdin, sys.stdout))
 
 
 def print_lines(*lines: str) -> None:
@@ -71,7 +89,18 @@ def print_in_full(lines: Iterable[str]) -> None:
 
 def format_command(arguments: Iterable[str]) -> str:
     """Return a command line that can be pasted into a shell."""
-    return " ".join(_quote(argument) for argument in arguments)
+    quote = quote_for_windows if sys.platform == "win32" else _quote
+    return " ".join(quote(argument) for argument in arguments)
+
+
+def quote_for_windows(argument: str) -> str:
+    """Quote a path or an option for both cmd.exe and PowerShell, or return a placeholder if that is impossible."""
+    if re.fullmatch(r"[\w.:\\/-]+", argument):
+        return argument
+    # One of the shells interprets these even between double quotes, and a letter's sender chooses its file name.
+    if re.search('["$`\u201c-\u201e]|%.*%|!.*!', argument) or not argument.isprintable():
+        return "TYPE-THE-PATH-HERE"
+    return f'"{argument}."' if argument.endswith("\\") else f'"{argument}"'
 
 
 def _quote(argument: str) -> str:
@@ -100,12 +129,51 @@ def ask(question: str, is_secret: bool = False) -> str:
     )
 
 
+def ask_or_stop(question: str, is_secret: bool = False) -> str:
+    """Prompt for one line of text, and raise Stopped if it is "no"."""
+    typed = ask(question, is_secret)
+    if _is_refusal(typed):
+        raise Stopped
+    return typed
+
+
+def _is_refusal(typed: str) -> bool:
+    return typed.strip().rstrip(".!").lower() in _REFUSALS
+
+
+def ask_text(question: str) -> str:
+    """Prompt for a text that is needed, and raise Stopped if it is empty or "no"."""
+    typed = ask_or_stop(question).strip()
+    if not typed:
+        raise Stopped
+    return typed
+
+
+def require_yes(question: str) -> None:
+    """Raise Stopped unless the agent answers "yes"."""
+    if ask_text(f"{question} (yes or no)").lower() not in ("y", "yes"):
+        raise Stopped
+
+
+def choose(question: str, choices: Mapping[str, _Choice]) -> _Choice:
+    """Print numbered labels, and return the value of the one that the agent chooses."""
+    labels = {str(number): label for number, label in enumerate(choices, start=1)}
+    print_lines(question, *(f"  {number}  {label}" for number, label in labels.items()))
+    while (typed := ask_text("Number")) not in labels:
+        print_lines(f"Type a number from 1 to {len(labels)}, or no.")
+    return choices[labels[typed]]
+
+
 def _read_line(question: str, is_secret: bool) -> str:
     """Prompt for one line on the terminal, or read it from standard input if that is not a terminal."""
     if sys.stdin is None:  # it is closed
         raise click.ClickException(_NO_INPUT_MESSAGE)
     if sys.stdin.isatty():
-        return click.prompt(escape_controls(question), hide_input=is_secret, default="", show_default=False)
+        try:
+            return click.prompt(escape_controls(question), hide_input=is_secret, default="", show_default=False)
+        except click.Abort:
+            click.echo()
+            raise Stopped from None
 
     print_lines(f"{question}:")
     line = sys.stdin.buffer.readline(_MAX_INPUT_SIZE + 1)  # as bytes, so that an invalid line spoils no other
@@ -124,7 +192,7 @@ def require_code(caller: str, digest: str) -> None:
     """
     for _try in range(_MAX_ATTEMPTS):
         try:
-            typed = ask(f"Code from {caller}")
+            typed = ask_or_stop(f"Code from {caller}")
             code = spoken_code.normalize_code(typed)
         except FormatError as error:
             print_lines(f"Try again: {error}.")
@@ -142,7 +210,7 @@ def require_code(caller: str, digest: str) -> None:
 def ask_new_passphrase() -> str:
     """Prompt for a new passphrase and its confirmation, and return it."""
     for _try in range(_MAX_ATTEMPTS):
-        typed = ask("New passphrase", is_secret=True)
+        typed = ask_or_stop("New passphrase", is_secret=True)
         if len(typed) < _MIN_PASSPHRASE_LENGTH or typed != typed.strip():
             print_lines(f"It needs at least {_MIN_PASSPHRASE_LENGTH} characters, and no space at either end.")
             continue
@@ -150,11 +218,25 @@ def ask_new_passphrase() -> str:
             print_lines("It must not contain a NUL character.")
             continue
 
-        repeated = ask("New passphrase again", is_secret=True)
+        if is_very_weak(typed):
+            print_lines(
+                "Warning: this passphrase is very weak: a thief of your files could guess it. Five unrelated words "
+                "are better. Press Enter to choose another, or repeat it to keep it."
+            )
+        repeated = ask_or_stop("New passphrase again", is_secret=True)
         if typed == repeated:
             return typed
-        print_lines("The passphrases do not match.")
+        if repeated:
+            print_lines("The passphrases do not match.")
     raise OptionError("no passphrase was set")
+
+
+def is_very_weak(passphrase: str) -> bool:
+    """Return whether a passphrase is short or follows an obvious pattern. False does not mean that it is strong."""
+    text = _COMMON_WORDS.sub("*", passphrase[:200].lower())
+    text = re.sub(r"(.+?)\1+", r"\1", text)
+    predictable = sum(text[start : start + 3] in _KEYBOARD_RUNS for start in range(len(text) - 2))
+    return len(text) - predictable < _MIN_UNPREDICTABLE_LENGTH
 
 
 def ask_pin(agent_dir: AgentDirectory) -> str | None:
@@ -166,6 +248,8 @@ def ask_pin(agent_dir: AgentDirectory) -> str | None:
         return None
 
     pin = ask("PIN of your card", is_secret=True)
+    if pin.strip().lower() in ("n", "no"):  # the longer refusals could be a PIN
+        raise Stopped
     if not pin:
         raise OptionError("no PIN was typed")
     return pin
@@ -176,8 +260,19 @@ def ask_passphrase(agent_dir: AgentDirectory) -> str | None:
     for path in agent_dir.key_files:
         with contextlib.suppress(FileError, KeyUnreadable):  # the step that needs this key reports the error
             if key_file.is_encrypted(safe_files.read_file(path)):
-                return ask("Passphrase of your keys", is_secret=True)
+                return _ask_passphrase_of(path)
     return None
+
+
+def _ask_passphrase_of(path: str) -> str:
+    """Prompt for a key file's passphrase. "no" raises Stopped, unless it is the passphrase."""
+    typed = ask("Passphrase of your keys", is_secret=True)
+    if _is_refusal(typed):
+        try:
+            key_file.read_pkcs8_fields(safe_files.read_file(path), typed)
+        except KeyUnreadable:
+            raise Stopped from None
+    return typed
 
 
 def ask_verified_passphrase(agent_dir: AgentDirectory) -> str | None:
@@ -234,4 +329,4 @@ def show_progress() -> Iterator[Callable[[int], None]]:
         yield add
     finally:
         if is_terminal:
-            click.echo("\r\033[K", nl=False, err=True)  # erases the line
+            click.echo(f"\r{' ' * 40}\r", nl=False, err=True)  # erases the line, also on a console without ANSI codes

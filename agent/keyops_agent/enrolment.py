@@ -79,9 +79,7 @@ def _is_suitable(kind: str, name: str) -> bool:
 
 def require_kem(agent_dir: AgentDirectory, options: AgentKeyOptions, algorithm: str) -> None:
     """Raise OptionError if enrolment would not leave the agent with an ML-KEM key of at least this strength."""
-    path = agent_dir.keys.get("post_quantum")
-    if not path:
-        raise OptionError("--algorithm: the post-quantum key is omitted; name its file with --key post_quantum PATH")
+    path = agent_dir.keys["post_quantum"]
     if not os.path.exists(path):
         return
     key = post_quantum_keys.read_file(key_files.read_content(path), options["post_quantum_key_passphrase"])
@@ -260,16 +258,16 @@ def certify(
         agent_post_quantum_key.run(HostTask(post_quantum_options))
 
 
-def renew(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int) -> None:
-    """Issue new certificates for the agent's keys, and keep the old ones as ``*.pem.old``.
-
-    Raises:
-        OptionError: A CA has issued the current certificates.
-    """
+def require_renewable(agent_dir: AgentDirectory) -> None:
+    """Raise OptionError if a CA has issued the agent's certificates."""
     signing_certificate = x509_loading.load_certificate(agent_dir.read_certificate("signing"))
     if signing_certificate.issuer != signing_certificate.subject:
         raise OptionError(f"a CA issued your certificates: put its new ones into {agent_dir.path}, and run enrol again")
 
+
+def renew(agent_dir: AgentDirectory, options: UnlockedKeyOptions, days: int) -> None:
+    """Replace the agent's self-signed certificates, and keep the old ones as ``*.pem.old``."""
+    require_renewable(agent_dir)
     for kind in agent_dir.keys:
         safe_files.remove(agent_dir.get_file_path(kind, "pem.new"))
     certify(agent_dir, options, days, "pem.new")

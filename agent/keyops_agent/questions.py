@@ -13,8 +13,9 @@ Nothing is shortened here: every list is a complete Listing, and ``listings`` de
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
@@ -51,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import decision_approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from keyops_agent.certificate_names import CertificateNames
 from keyops_agent.listings import Line, Listing
 
 #: The callers who give the agent a code, as the prompt names them.
@@ -76,6 +78,8 @@ _REVISION_RETIREMENT_NOTES = (
     "If you are an old agent and doubt that the agents are lost, object with --decline REASON, and call the officer. "
     "That doubles the wait.",
 )
+_NO_DEADLINE = "This letter has no deadline."
+_UNVERIFIED_GROUPS = f"Not verified: the officer's claims, and the lists of groups, owners and keys. {_NO_DEADLINE}"
 
 
 @dataclass(frozen=True)
@@ -87,12 +91,18 @@ class Question:
         options: That module's options, without those for the agent's keys.
         lines: The text to show to the agent.
         codes: For each code that the agent must type, the person to get it from and the digest that it must match.
+        requester_id: The ID of the key that signed the request, if there is one. Its owner cannot approve.
+        exposes_token_key: Whether a key from a hardware token would be recovered into a file or through memory.
+        needs_allow_file: Whether that is true of every key, so that nothing can be approved without --allow-file.
     """
 
     module: str
     options: Mapping[str, object]
     lines: Sequence[Line]
     codes: Sequence[tuple[str, str]] = ()
+    requester_id: str = ""
+    exposes_token_key: bool = False
+    needs_allow_file: bool = False
 
 
 def read_question(vault: Vault, letter: Letter) -> Question:
@@ -119,6 +129,17 @@ def _describe_requester(certificate: bytes) -> str:
     return f'"{subject.removeprefix("CN=")}"'
 
 
+def _describe_deadline(expires: str) -> str:
+    """Return the line that states when a request expires, in UTC and in the local time if that differs."""
+    deadline = times.parse(expires)
+    text = f"Deadline: {deadline:%Y-%m-%d %H:%M} UTC"
+    with contextlib.suppress(OverflowError, OSError, ValueError):  # the system has no local time for a remote year
+        local = deadline.astimezone()
+        if local.utcoffset():
+            text += f" ({local:%Y-%m-%d %H:%M} your time)"
+    return f"{text}. The officer needs your reply before then."
+
+
 def _list_alarms(vault: Vault, key_ids: Iterable[str]) -> Listing:
     """Return a warning that lists those of the given archived keys for which the vault records evidence of signing.
 
@@ -136,11 +157,15 @@ def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question
     revisions = list(chain.from_iterable(revisions_by_key.values()))
     unrecorded_ids = [key_id for key_id in request.key_ids if not revisions_by_key.get(key_id)]
     requester = _describe_requester(request.requester_certificate)
+    names = CertificateNames()
+    names.add(revisions_by_key)
 
     lines: list[Line] = [
         f"{requester} asks to recover {format_key_count(len(request.key_ids))} of {request.key_owner} to "
         f"{request.host}.",
         f"Reason: {request.reason}",
+        names.describe(),
+        _describe_deadline(request.expires),
         f"Ask the officer, who sent you this letter, which person made this request on {request.host}.",
         Listing("Archived from:", [_describe_key(revision) for revision in revisions]),
         Listing("This UNLOCKS", disk_requests.describe_for_agents(revisions_by_key), "."),
@@ -148,6 +173,7 @@ def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question
         Listing("Going to:", [location for location in request.places if location]),
         _list_alarms(vault, request.key_ids),
         "Once a quorum has approved, that host can decrypt everything that was encrypted to these keys.",
+        "Not verified: the requester's name, the reason and the keys' origin. The code proves only who asks for this.",
     ]
     exposed_ids = [item.key_id for item in revisions if item.wrapping and not request.is_for_token(item.key_id)]
     if any(map(request.is_for_import, exposed_ids)):
@@ -158,7 +184,13 @@ def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question
         lines.append(f"WARNING: this request is reported to be against the policy: {escape_controls(step.reason)}.")
 
     options = {"request_id": step.subject_id, "expected_owner": request.key_owner}
-    return Question("recovery_approval", options, lines, [(_REQUESTER, step.subject_id)])
+    question = Question("recovery_approval", options, lines, [(_REQUESTER, step.subject_id)])
+    return replace(
+        question,
+        requester_id=key_id_of_certificate(request.requester_certificate),
+        exposes_token_key=bool(exposed_ids),
+        needs_allow_file=bool(exposed_ids) and len(exposed_ids) == len(revisions),
+    )
 
 
 def _build_decision_question(vault: Vault, step: Step, _own_id: str) -> Question:
@@ -173,8 +205,10 @@ def _build_decision_question(vault: Vault, step: Step, _own_id: str) -> Question
     key_names: list[str] = []
     key_ids: list[str] = []
     new_agents: set[str] = set()
+    names = CertificateNames()
     for page in decisions.read_targets(vault, decision):
         in_use = collector.add_targets(vault, page, decision.purpose)
+        names.add(in_use)
         for key_id, revisions in in_use.items():
             key_names.append(_describe_key(revisions[-1]))
             key_ids.append(key_id)
@@ -195,6 +229,8 @@ def _build_decision_question(vault: Vault, step: Step, _own_id: str) -> Question
     lines: list[Line] = [
         f"{requester} asks to {effect}.",
         f"Reason: {decision.reason}",
+        names.describe(),
+        _describe_deadline(decision.expires),
         Listing("Key owners:", [row["key_owner"] for row in facts["key_owners"]]),
         Listing("Keys:", key_names),
         Listing("Holds:", [row["reason"] for row in facts["holds"]]),
@@ -208,7 +244,9 @@ def _build_decision_question(vault: Vault, step: Step, _own_id: str) -> Question
         lines.append("It takes effect once a quorum has approved.")
     if decision.purpose != "lift_hold":
         lines.append("Old backups are not affected.")
-    return Question("decision_approval", {"decision_id": step.subject_id}, lines, [(caller, step.subject_id)])
+    lines.append("Not verified: the names, the reason, locations and holds. The code proves only who asks for this.")
+    question = Question("decision_approval", {"decision_id": step.subject_id}, lines, [(caller, step.subject_id)])
+    return replace(question, requester_id=key_id_of_certificate(decision.requester_certificate))
 
 
 def _build_unfreeze_question(vault: Vault, step: Step, _own_id: str) -> Question:
@@ -219,13 +257,17 @@ def _build_unfreeze_question(vault: Vault, step: Step, _own_id: str) -> Question
         reasons.append(freeze.parse(step.key_id, number, content).reason)
 
     revisions = records.read_valid(vault, [step.key_id])[step.key_id]
+    names = CertificateNames()
+    names.add({step.key_id: revisions})
     locations = [f"{revision.host}:{revision.place} of {revision.key_owner}" for revision in revisions]
     lines: list[Line] = [
         Listing("The officer asks to unfreeze", locations or [f"key {step.key_id}"], "."),
         Listing("It was frozen because:", reasons),
+        names.describe(),
         _list_alarms(vault, [step.key_id]),
         f"You would sign this reason: {step.reason}",
         "Once a quorum has agreed, it can be recovered again. Agree only if it has never been used to sign.",
+        f"Not verified: the key's location and owner, and the reason that you would sign. {_NO_DEADLINE}",
     ]
     options = {"key_id": step.key_id, "freeze_id": step.subject_id, "reason": step.reason}
     return Question("freeze_lift", options, lines, [(_OFFICER, step.subject_id)])
@@ -236,6 +278,7 @@ def _build_proof_question(_vault: Vault, _step: Step, _own_id: str) -> Question:
     lines = [
         "The officer asks you to prove that your keys still work.",
         "This machine draws a sample of your shares, decrypts it, and signs the count. No share leaves it.",
+        f"Not verified: who sent it. {_NO_DEADLINE}",
     ]
     return Question("agent_proof", agent_proof.SampleOptions(sample=20), lines)
 
@@ -256,6 +299,7 @@ class _AffectedGroups:
         self._agents: dict[str, RecordedAgent] = {}
         latest_revisions: dict[str, Record] = {}
         group_descriptions = set()
+        names = CertificateNames()
         for valid, in_use in current_revisions.iterate_valid_and_current(vault):
             for (key_id, _number, _name), group in handovers.list_groups(in_use):
                 agents = {agent.agent_id: agent for agent in group.agents}
@@ -265,6 +309,7 @@ class _AffectedGroups:
                 latest_revisions[key_id] = valid[key_id][-1]
                 agent_names = sorted(agent.name for agent in group.agents)
                 group_descriptions.add(f"{group.name} ({group.threshold} of {', '.join(agent_names)})")
+            names.add({key_id: revisions for key_id, revisions in valid.items() if key_id in latest_revisions})
 
         key_owners = [revision.key_owner for revision in latest_revisions.values()]
         key_names = [_describe_key(revision) for revision in latest_revisions.values()]
@@ -272,6 +317,8 @@ class _AffectedGroups:
             Listing("Today:", group_descriptions),
             Listing(f"It concerns {format_key_count(len(latest_revisions))} of", key_owners, "."),
             Listing("Keys:", key_names),
+            names.describe(),
+            _UNVERIFIED_GROUPS,
         ]
 
     def get_agent(self, agent_id: str) -> RecordedAgent:

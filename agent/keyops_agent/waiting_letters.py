@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from keyops_agent import listings
+from keyops_agent import listings, wording
 from keyops_agent.questions import read_question
 
 #: The first lines of a question say who asks for what, and why.
@@ -32,16 +32,16 @@ def _summarize(vault: Vault, sent: mailbox.SentLetter) -> list[str]:
     try:
         question = read_question(vault, sent.letter)
     except KeyopsError as error:
-        return [f"It cannot be answered: {error}"]
+        return [f"It cannot be answered: {wording.explain(error)}"]
     return listings.summarize(question.lines).lines
 
 
 def _select_lines(summary: list[str], summaries: Sequence[list[str]]) -> list[str]:
-    """Return the opening of a summary, and the lines in which it differs from others with the same opening."""
+    """Return the opening and deadline of a summary, and where it differs from others with the same opening."""
     opening = summary[:_OPENING_LINES]
     similar = [other for other in summaries if other[:_OPENING_LINES] == opening]
     differences = []
     for line in summary[_OPENING_LINES:]:
-        if any(line not in other for other in similar):
+        if line.startswith("Deadline: ") or any(line not in other for other in similar):
             differences.append(line)
     return opening + differences

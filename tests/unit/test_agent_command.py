@@ -132,6 +132,20 @@ def test_a_new_passphrase(own):
     story.openssl("pkey", "-in", own / "signing.key", "-passin", "stdin", "-noout", stdin=NEW.encode())
 
 
+@pytest.mark.parametrize("typed", [["no"], [OLD, "No"], [OLD, NEW, "n"]])
+def test_no_stops_at_every_passphrase_prompt(own, typed):
+    before = read_files(own, "*.*")
+    result = run(own, "passphrase", typed=typed)
+    assert result.exit_code == 1 and "Stopped" in result.output and "Error" not in result.output
+    assert read_files(own, "*.*") == before
+
+
+@pytest.mark.parametrize("weak", ["12345678901234", "Password2027!", "annaannaannaanna", "qwertyuiopasdf"])
+def test_a_weak_passphrase_gets_a_warning_and_no_additional_prompt(own, weak):
+    result = run(own, "passphrase", typed=[OLD, "lantern mud seven otter", "", weak, weak])
+    assert result.exit_code == 0 and result.output.count("very weak") == 1
+
+
 def run_with_bytes(path, command, typed, charset="utf-8"):
     runner = CliRunner(charset=charset)
     return runner.invoke(cli.main, [command, "--dir", str(path)], input=typed, catch_exceptions=False)

@@ -64,6 +64,12 @@ def opened(requested: Sequence[RequestedKey], lock_directory: str | None = None)
         yield keys
 
 
+def require_token(uri: TokenUri) -> None:
+    """Raise TokenError unless the library of a URI loads and its token is present. No PIN is tried."""
+    library = libraries.load(str(uri.module_path))
+    libraries.find(library, {part: getattr(uri, part) for part in _TOKEN_PARTS})
+
+
 def _load_key(key: RequestedKey, logins: _Logins, stack: contextlib.ExitStack) -> Any:
     """Log in to the key's token, unless ``logins`` has it, and return the private key. ``stack`` ends the session."""
     try:

@@ -190,6 +190,8 @@ class _Blocks:
         if self.has_other_kind:
             return f"it is a {_OTHER_KIND[self.kind].lower()}, not a {self.kind.lower()}"
 
+        if self.kind == LETTER:
+            return "it is not a letter. Save the attachment of the officer's message, and use that file"
         hint = "; files ending in .request and .approval are for the playbooks approve and recover"
         return f"it is not a {self.kind.lower()}{hint}"
 

@@ -30,9 +30,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
     Step,
     hash_contents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, mailbox, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import decisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, excerpts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, LetterScope
@@ -192,6 +192,10 @@ class Outbox:
 
         name = sent.letter.build_file_name()
         greeting = f"For {addressee.name}. Save this text in a file, and run: keyops-agent answer FILE"
+        greeting += "\nOn Windows, you can drop the file on keyops-agent.exe instead."
+        expires = _read_expiry(objects, step)
+        if expires:
+            greeting += f"\nDeadline: {times.parse(expires):%Y-%m-%d %H:%M} UTC."
         if step.name == "approve":
             for volume in _list_volumes(objects, scope):
                 greeting += f"\nThis request unlocks {volume}."
@@ -247,6 +251,16 @@ class Outbox:
             for misplaced in sorted(Path(self.directory, "outbox").glob("*.reply*.txt")):
                 lines.append(f"{misplaced} is a reply. Move it to the inbox.")
         return lines
+
+
+def _read_expiry(objects: Mapping[str, bytes], step: Step) -> str | None:
+    """Return when the recovery request or decision that a letter encloses expires. Other letters have no deadline."""
+    enclosed = CarriedVault(dict(objects), on_create=lambda _statements: None)
+    if step.name == "approve":
+        return stored_requests.read_verified(enclosed, step.subject_id).expires
+    if step.name == "decide":
+        return decisions.read(enclosed, step.subject_id).expires
+    return None
 
 
 def _list_volumes(objects: Mapping[str, bytes], scope: LetterScope) -> list[str]:

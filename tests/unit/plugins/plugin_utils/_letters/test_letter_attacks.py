@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from agents.post import code_of
@@ -25,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import decisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from keyops_agent import directory
+from keyops_agent import directory, prechecks
 
 
 def unpack(kind, files):
@@ -97,7 +98,11 @@ def test_another_threshold_or_prover(firm, resharing):
     assert_refused(post.answer(forge(post, post.letter_for("ben"), threshold=1)), "the officer")
     post.converge(until="take_new_shares")
     agents = tuple(enrolment_of(firm.people[name.replace("ben", "otto")], name) for name in firm.members["office"])
-    assert_refused(post.answer(forge(post, post.letter_for("carl"), new_agents=agents)), "the officer")
+    forged = forge(post, post.letter_for("carl"), new_agents=agents)
+    early = post.answer(forged)
+    assert "no new shares" in early.output and "Code from" not in early.output and not early.replies
+    with mock.patch.object(prechecks, "require_answerable"):  # a better forgery would pass the prechecks
+        assert_refused(post.answer(forged), "the officer")
     other = post.answer(forge(post, post.letter_for("carl"), prover="emil"))  # the old agents have not named emil
     assert other.exit_code == 1 and not other.replies
 

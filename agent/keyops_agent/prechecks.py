@@ -1,0 +1,114 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find what would make a command fail, before the agent telephones anyone or types a secret.
+
+These checks only save the agent's time. They sign and store nothing, and the real step relies on none of them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable
+from pathlib import Path
+from typing import cast
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
+    FrozenRefused,
+    KeyUnreadable,
+    RequesterApproves,
+    TokenMissing,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_approval, share_handover
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply, HostReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from keyops_agent import answering, dialogue, wording
+from keyops_agent.directory import KEY_KINDS, AgentDirectory
+from keyops_agent.questions import Question
+
+#: The steps that can produce a reply with the signing key alone. A proof then reports the loss of the other keys.
+_SIGNING_STEPS = ("decide", "unfreeze", "prove")
+
+
+class _PrivateKeyNeeded(Exception):
+    """A rehearsal has come as far as it can without the passphrase."""
+
+
+def require_writable(directory: Path) -> None:
+    """Raise FileError unless a file can be created in a directory."""
+    if not directory.is_dir():
+        raise FileError(f"no file can be written to {directory}, which is not a directory")
+    try:
+        safe_files.check_target(str(directory / "any-file"))
+    except (FileError, OSError) as error:
+        raise FileError(f"no file can be written to {directory} ({wording.explain(error)})") from error
+
+
+def require_cards(agent_dir: AgentDirectory) -> None:
+    """Raise KeyopsError unless the agent's smart cards, if any, are present."""
+    for key in agent_dir.keys.values():
+        if key in agent_dir.key_files:
+            continue
+        # Imported lazily: an agent with key files needs no token code.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins, uri
+
+        try:
+            card_logins.require_token(uri.parse_key(key))
+        except TokenMissing as error:
+            raise TokenMissing(f"insert your card, and start again: {error}") from error
+
+
+def require_keys(agent_dir: AgentDirectory, kinds: Iterable[str] = KEY_KINDS) -> None:
+    """Raise KeyopsError if a card is absent, or a key file of these kinds is unusable."""
+    require_cards(agent_dir)
+    require_key_files(agent_dir, kinds)
+
+
+def require_key_files(agent_dir: AgentDirectory, kinds: Iterable[str] = KEY_KINDS) -> None:
+    """Raise KeyopsError if a key file of these kinds is missing or damaged, and warn if another one is."""
+    required = set(kinds)
+    for kind, path in agent_dir.keys.items():
+        if path not in agent_dir.key_files:
+            continue
+        try:
+            with key_files.path_in_errors(path):
+                key_file.is_encrypted(key_files.read_content(path))
+        except (FileError, KeyUnreadable) as error:
+            problem = f"your {KEY_KINDS[kind]} key cannot be used: {error}. If it is lost, restore it from your backup"
+            if kind in required:
+                raise type(error)(problem) from error
+            dialogue.print_lines(f"Warning: {wording.reword(problem)}. This letter may need it.")
+
+
+def require_answerable(agent_dir: AgentDirectory, vault: Vault, letter: Letter, question: Question) -> None:
+    """Raise the KeyopsError with which a letter's step would fail, as far as it is known without a private key."""
+    if question.requester_id in agent_dir.key_ids:
+        raise RequesterApproves("you signed this request with your own key and cannot approve it: another agent must")
+    kinds = ["signing"] if letter.step.name in _SIGNING_STEPS else ["signing", "encryption", "wrapping"]
+    require_keys(agent_dir, kinds)
+
+    def call_host_side(
+        step: str | None, relay: object = None, predicting: bool = False, **_option_overrides: object
+    ) -> AnyHostReply:
+        """Identify the agent from the letter, and end the rehearsal at any other call."""
+        if step == share_handover.IDENTIFY.name:  # the same in all steps that move shares
+            return HostReply(False, [], {"agent_id": letter.to.agent_id}, {})
+        if letter.step.name == "approve":
+            _require_unfrozen(cast(recovery_approval.ApproveRequest, relay))
+        raise _PrivateKeyNeeded
+
+    params = {**agent_dir.build_key_options(None, None), "agent": letter.to.name, **question.options}
+    with contextlib.suppress(_PrivateKeyNeeded):
+        answering.run_controller_side(vault, question.module, params, call_host_side, check_mode=True)
+
+
+def _require_unfrozen(request: recovery_approval.ApproveRequest) -> None:
+    for key_id, key in request["keys"].items():
+        if key["frozen"]:
+            raise FrozenRefused(f"key {key_id[:16]}... is frozen: {key['frozen']}")
