@@ -35,6 +35,15 @@
       when: keyops_agent_encryption_key is undefined and __keyops_noted_keys is file
       vars:
         __keyops_noted_keys: "{{ keyops_agent_dir | default(lookup('ansible.builtin.env', 'HOME') ~ '/keyops/' ~ keyops_agent) }}/places.yml"
+      register: __keyops_earlier
+
+    - name: Use the key files that have moved with the directory
+      ansible.builtin.set_fact:
+        "{{ item.key }}": "{{ __keyops_moved_key }}"  # noqa: var-naming[no-jinja]
+      loop: "{{ __keyops_earlier.ansible_facts | default({}) | dict2items | selectattr('value', 'match', '/|[A-Za-z]:') | list }}"
+      when: item.value is not exists and __keyops_moved_key is file
+      vars:
+        __keyops_moved_key: "{{ __keyops_earlier.ansible_included_var_files[0] | dirname }}/{{ item.value | win_basename }}"
 
     - name: Enrol
       ansible.builtin.include_role:

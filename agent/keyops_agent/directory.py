@@ -90,8 +90,8 @@ def needs_pin(key: str) -> bool:
 def advise_restoring(path: Path | None = None) -> str:
     """Return the remedy for missing keys. ``path`` is where they belong, by default ``~/keyops``."""
     return (
-        f"Restore your keys: copy their whole directory from your backup or your old computer to {path or _get_home()}. "
-        "If you have no copy, call the officer: new keys cannot answer letters for the old ones"
+        f"Restore your keys: copy their whole directory from your backup or your old computer to "
+        f"{path or _get_home()}. If you have no copy, call the officer: new keys cannot answer letters for the old ones"
     )
 
 

@@ -9,8 +9,15 @@ ansible_become: false  # overrides the inventory's variable, which the keyword d
 # The directory in which enrol has generated the keys.
 __keyops_agent_dir: "{{ keyops_agent_dir | default(lookup('ansible.builtin.env', 'HOME') ~ '/keyops/' ~ keyops_agent) }}"
 # enrol records in this file which keys are on a smart card.
-__keyops_enrolled: >-
+__keyops_recorded_keys: >-
   {{ (lookup('ansible.builtin.file', __keyops_agent_dir ~ '/places.yml') | from_yaml) if (__keyops_agent_dir ~ '/places.yml') is file else {} }}
+# A directory that came from another computer has its key files under another path than the recorded one.
+__keyops_missing_key_files: >-
+  {{ __keyops_recorded_keys | dict2items | selectattr('value', 'match', '/|[A-Za-z]:') | rejectattr('value', 'exists') | list }}
+__keyops_moved_key_files: >-
+  {{ [__keyops_agent_dir] | product(__keyops_missing_key_files | map(attribute='value') | map('win_basename')) | map('path_join') | list }}
+__keyops_enrolled: >-
+  {{ __keyops_recorded_keys | combine(dict(__keyops_missing_key_files | map(attribute='key') | zip(__keyops_moved_key_files) | selectattr(1, 'file'))) }}
 __keyops_own_encryption_key: >-
   {{ keyops_agent_encryption_key | default(__keyops_enrolled.keyops_agent_encryption_key | default(__keyops_agent_dir ~ '/encryption.key')) }}
 __keyops_own_signing_key: >-
