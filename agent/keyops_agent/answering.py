@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import a
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from keyops_agent import moved_paths
 from keyops_agent.dialogue import UnlockedKeyOptions
 from keyops_agent.directory import AgentDirectory, fill_defaults, read_yaml
 from keyops_agent.questions import Question
@@ -100,6 +101,8 @@ def connect_to_vault(path: Path) -> Vault:
     for name, value in options.items():
         if spec[name]["type"] == "path":
             expanded[name] = os.path.expanduser(str(value))
+            if name != "path":  # certificates and credentials move with the directory; a copy of a vault is stale
+                expanded[name] = moved_paths.locate_file(path.parent, expanded[name])
     return open_vault(fill_defaults(spec, expanded), may_create=False)
 
 

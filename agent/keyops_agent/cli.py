@@ -128,18 +128,21 @@ def _list_directories(chosen: Path | None) -> list[AgentDirectory]:
     """
     directories = directory.list_agent_directories(chosen)
     for agent_dir in directories:
-        print_lines(*system.protect_directory(agent_dir.path, agent_dir.key_files))
-        was_finished = passphrases.finish_pending_change(agent_dir)
-        if was_finished:
-            print_lines(
-                f"An interrupted change of the passphrase in {agent_dir.path} is now complete: use the new one."
-            )
+        _prepare_directory(agent_dir)
     return directories
+
+
+def _prepare_directory(agent_dir: AgentDirectory) -> None:
+    """Make a copied directory private, and finish or discard an interrupted change of its passphrase."""
+    print_lines(*system.protect_directory(agent_dir.path, agent_dir.key_files))
+    was_finished = passphrases.finish_pending_change(agent_dir)
+    if was_finished:
+        print_lines(f"An interrupted change of the passphrase in {agent_dir.path} is now complete: use the new one.")
 
 
 def _choose_directory(chosen: Path | None) -> AgentDirectory:
     """Return the key directory that ``--dir`` names, or the agent's only one. Raise OptionError if there are more."""
-    directories = _list_directories(chosen)
+    directories = directory.select_preferred(_list_directories(chosen))
     if len(directories) > 1 and guidance.is_guided():
         return dialogue.choose("Which of your keys?", {str(agent_dir.path): agent_dir for agent_dir in directories})
     if len(directories) > 1:
@@ -252,13 +255,15 @@ def _is_letter_id(argument: str) -> bool:
 
 def _find_addressee(directories: list[AgentDirectory], letter: Letter) -> AgentDirectory:
     """Return the key directory of the recovery agent to whom a task (``letter``) is sent, or raise AgentUnknown."""
-    for agent_dir in directories:
-        if agent_dir.key_ids == (letter.to.agent_id, letter.to.signer_id):
-            return agent_dir
+    addressee = directory.find_by_key_ids(directories, (letter.to.agent_id, letter.to.signer_id))
+    if addressee:
+        return addressee
 
     local_agents = ", ".join(f"{agent_dir.name} in {agent_dir.path}" for agent_dir in directories)
     raise AgentUnknown(
-        f"this letter is misaddressed: it is for {letter.to.name}, whose keys differ from those of {local_agents}"
+        f"this letter is for {letter.to.name}, whose keys differ from those of {local_agents}. If that is not you, it "
+        "is misaddressed: tell the officer. Otherwise it needs other keys of yours, which go into a directory with a "
+        f"new name, so that nothing is overwritten. {directory.advise_restoring()}"
     )
 
 
@@ -476,14 +481,16 @@ def enrol(
     check_name(name, "NAME", max_length=50)
     requested = dict(algorithms)
     enrolment.check_algorithms(requested)
-    path = chosen or Path.home().resolve() / "keyops" / system.build_directory_name(name)
-    settings = _read_key_settings(path)
+    path = chosen or directory.locate_enrolment(Path.home().resolve() / "keyops" / system.build_directory_name(name))
+    settings = directory.read_settings(path)
     agent_dir = AgentDirectory(path, name, _choose_key_locations(path, settings, keys))
     if (path / "agent.yml").exists():
-        enrolled_name = _choose_directory(path).name
-        if enrolled_name != name:
-            raise OptionError(f"{enrolled_name} has enrolled in {path}; name another directory with --dir")
+        enrolled = directory.read(path)
+        _prepare_directory(enrolled)
+        if enrolled.name != name:
+            raise OptionError(f"{enrolled.name} has enrolled in {path}; name another directory with --dir")
 
+    prechecks.require_certified_keys(agent_dir)
     prechecks.require_cards(agent_dir)
     existing_parent = next(parent for parent in (path, *path.parents) if parent.exists())
     if not existing_parent.is_dir() or not os.access(existing_parent, os.W_OK):
@@ -518,12 +525,6 @@ def enrol(
     _print_agent_code(agent_dir)
 
 
-def _read_key_settings(path: Path) -> dict[str, str]:
-    """Return the key locations and algorithms that an earlier enrolment has saved in this directory, if any."""
-    variables = directory.read_yaml(path / "places.yml")
-    return {name.removeprefix("keyops_agent_"): value for name, value in variables.items()}
-
-
 def _choose_key_locations(path: Path, settings: dict[str, str], requested: Sequence[tuple[str, str]]) -> dict[str, str]:
     """Return the path or PKCS#11 URI of each key of a new recovery agent, by kind, such as ``signing``.
 
@@ -549,6 +550,7 @@ def renew(chosen: Path | None, days: int) -> None:
     from keyops_agent import enrolment  # lazy: about 140 ms, as in enrol
 
     agent_dir = _choose_directory(chosen)
+    directory.require_certificates(agent_dir)
     enrolment.require_renewable(agent_dir)
     prechecks.require_keys(agent_dir)
     prechecks.require_writable(agent_dir.path)
@@ -579,15 +581,26 @@ def passphrase(chosen: Path | None) -> None:
 
 @main.command()
 @_directory_option
-def check(chosen: Path | None) -> None:
+@click.option(
+    "--card-library",
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    help="Your card's PKCS#11 library on this computer. It is remembered if your keys work with it.",
+)
+def check(chosen: Path | None, card_library: Path | None) -> None:
     """Test your keys, and show the code that other agents ask you for."""
     from keyops_agent import enrolment  # lazy: about 140 ms, as in enrol
 
     agent_dir = _choose_directory(chosen)
+    directory.require_certificates(agent_dir)
+    if card_library:
+        agent_dir = directory.replace_card_library(agent_dir, card_library.absolute())
+        prechecks.require_writable(agent_dir.path)
     prechecks.require_keys(agent_dir)
     with KeyRing() as ring:
         options = dialogue.unlock_keys(agent_dir, ring)
         enrolment.check_keys(agent_dir, options)
+    if card_library:
+        enrolment.save_key_locations(agent_dir)
 
     expires = min(read_not_after(agent_dir.read_certificate(kind)) for kind in agent_dir.keys)
     agent_id, _signer_id = agent_dir.key_ids

@@ -142,17 +142,16 @@ def list_agent_directories(chosen: Path | None) -> list[AgentDirectory]:
 
     An agent who has enrolled again has several. OptionError is raised if there is none.
     """
-    if chosen and (chosen / "signing.pem").is_file():
-        return [read(chosen)]
-
     root = chosen or _get_home()
     directories = []
     errors = []
-    for pattern in _SEARCH_PATTERNS:
+    is_exact = chosen is not None and (chosen / "signing.pem").is_file()
+    patterns = ("signing.pem",) if is_exact else _SEARCH_PATTERNS
+    for pattern in patterns:
         for certificate in sorted(root.glob(pattern)):
             try:
                 agent_dir = read(certificate.parent)
-                _require_files(agent_dir, [agent_dir.get_file_path("encryption", "pem")])
+                _require_certificates(agent_dir, ["encryption"])
             except (OptionError, KeyNotFound) as error:  # the remains of a failed copy must not hide a complete one
                 errors.append(error)
             else:
@@ -162,13 +161,22 @@ def list_agent_directories(chosen: Path | None) -> list[AgentDirectory]:
     return directories
 
 
-def choose_only(directories: Sequence[AgentDirectory]) -> AgentDirectory:
-    """Return the first result of ``list_agent_directories``. Raise OptionError if others are at the same depth."""
+def select_preferred(directories: Sequence[AgentDirectory]) -> list[AgentDirectory]:
+    """Return the results of ``list_agent_directories`` at the preferred depth. The others may be old copies."""
     depth = len(directories[0].path.parts)
-    paths = [str(agent_dir.path) for agent_dir in directories if len(agent_dir.path.parts) == depth]
-    if len(paths) > 1:
-        raise OptionError(f"choose a directory with --dir: {', '.join(paths)}")
-    return directories[0]
+    return [agent_dir for agent_dir in directories if len(agent_dir.path.parts) == depth]
+
+
+def find_by_key_ids(directories: Sequence[AgentDirectory], key_ids: tuple[str, str]) -> AgentDirectory | None:
+    """Return the first directory for these key IDs that has all its key files; else an incomplete one, or None."""
+    incomplete = None
+    for agent_dir in directories:
+        if agent_dir.key_ids != key_ids:
+            continue
+        if all(os.path.exists(path) for path in agent_dir.key_files):
+            return agent_dir
+        incomplete = incomplete or agent_dir
+    return incomplete
 
 
 def locate_enrolment(path: Path) -> Path:
@@ -177,28 +185,14 @@ def locate_enrolment(path: Path) -> Path:
     return next((candidate for candidate in candidates if (candidate / "signing.pem").is_file()), path)
 
 
-def require_complete(agent_dir: AgentDirectory) -> None:
-    """Raise KeyNotFound unless all certificates that ``agent.yml`` lists are present, and so are their keys."""
+def require_certificates(agent_dir: AgentDirectory) -> None:
+    """Raise KeyNotFound if a certificate that ``agent.yml`` lists is missing, so that its key would be overlooked."""
     published = read_yaml(agent_dir.path / "agent.yml")
-    kinds = [kind for kind in KEY_KINDS if f"{kind}_certificate" in published]
-    _require_files(agent_dir, [agent_dir.get_file_path(kind, "pem") for kind in kinds])
-    require_keys(agent_dir, list(agent_dir.keys))
+    _require_certificates(agent_dir, [kind for kind in KEY_KINDS if f"{kind}_certificate" in published])
 
 
-def require_keys(agent_dir: AgentDirectory, kinds: Sequence[str]) -> None:
-    """Raise KeyNotFound if the file or the card's library is missing for one of these kinds of key."""
-    keys = [key for kind, key in agent_dir.keys.items() if kind in kinds]
-    _require_files(agent_dir, [key for key in keys if key in agent_dir.key_files])
-    for key in keys:
-        library = "" if key in agent_dir.key_files else moved_paths.get_library(key)
-        if library and not os.path.isfile(library):
-            raise KeyNotFound(
-                f"the software of your card was not found: there is no {library} on this computer. Install it. If this "
-                "error remains, name its PKCS#11 library once: keyops-agent check --card-library FILE"
-            )
-
-
-def _require_files(agent_dir: AgentDirectory, paths: Sequence[str]) -> None:
+def _require_certificates(agent_dir: AgentDirectory, kinds: Sequence[str]) -> None:
+    paths = [agent_dir.get_file_path(kind, "pem") for kind in kinds]
     missing = [path for path in paths if not os.path.exists(path)]
     if missing:
         raise KeyNotFound(f"files of your keys are missing: {', '.join(missing)}. {advise_restoring(agent_dir.path)}")

@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import (
     private_key,
 )
 from keyops_agent.dialogue import UnlockedKeyOptions
-from keyops_agent.directory import KEY_KINDS, AgentDirectory, fill_defaults, read_yaml, require_keys
+from keyops_agent.directory import KEY_KINDS, AgentDirectory, fill_defaults, read_yaml
 from keyops_agent.moved_paths import SETTINGS_FILE
 
 
@@ -102,12 +102,6 @@ def save_key_locations(agent_dir: AgentDirectory) -> None:
     for kind, key in agent_dir.keys.items():
         settings[f"keyops_agent_{kind}_key"] = key
     _save_settings(agent_dir, settings)
-
-
-def require_certified_keys(agent_dir: AgentDirectory) -> None:
-    """Raise KeyNotFound if a key that has a certificate is missing: enrolment must not generate another for it."""
-    certified = [kind for kind in agent_dir.keys if os.path.exists(agent_dir.get_file_path(kind, "pem"))]
-    require_keys(agent_dir, certified)
 
 
 def _save_settings(agent_dir: AgentDirectory, settings: Mapping[str, str]) -> None:

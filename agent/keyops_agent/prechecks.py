@@ -10,6 +10,7 @@ These checks only save the agent's time. They sign and store nothing, and the re
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Iterable
 from pathlib import Path
 from typing import cast
@@ -28,8 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply, HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from keyops_agent import answering, dialogue, wording
-from keyops_agent.directory import KEY_KINDS, AgentDirectory
+from keyops_agent import answering, dialogue, moved_paths, wording
+from keyops_agent.directory import KEY_KINDS, AgentDirectory, advise_restoring
 from keyops_agent.questions import Question
 
 #: The steps that can produce a reply with the signing key alone. A proof then reports the loss of the other keys.
@@ -55,6 +56,7 @@ def require_cards(agent_dir: AgentDirectory) -> None:
     for key in agent_dir.keys.values():
         if key in agent_dir.key_files:
             continue
+        _require_card_library(key)
         # Imported lazily: an agent with key files needs no token code.
         from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins, uri
 
@@ -62,6 +64,21 @@ def require_cards(agent_dir: AgentDirectory) -> None:
             card_logins.require_token(uri.parse_key(key))
         except TokenMissing as error:
             raise TokenMissing(f"insert your card, and start again: {error}") from error
+
+
+def _require_card_library(key: str) -> None:
+    library = moved_paths.get_library(key)
+    if library and not os.path.isfile(library):
+        raise FileError(
+            f"the software of your card was not found: there is no {library} on this computer. Install it. If its "
+            "PKCS#11 library has had another path since you enrolled, run: keyops-agent check --card-library FILE"
+        )
+
+
+def require_certified_keys(agent_dir: AgentDirectory) -> None:
+    """Raise KeyopsError if a key file that has a certificate is unusable: enrolment must not generate another."""
+    keys = {kind: key for kind, key in agent_dir.keys.items() if os.path.exists(agent_dir.get_file_path(kind, "pem"))}
+    require_key_files(AgentDirectory(agent_dir.path, agent_dir.name, keys))
 
 
 def require_keys(agent_dir: AgentDirectory, kinds: Iterable[str] = KEY_KINDS) -> None:
@@ -80,10 +97,10 @@ def require_key_files(agent_dir: AgentDirectory, kinds: Iterable[str] = KEY_KIND
             with key_files.path_in_errors(path):
                 key_file.is_encrypted(key_files.read_content(path))
         except (FileError, KeyUnreadable) as error:
-            problem = f"your {KEY_KINDS[kind]} key cannot be used: {error}. If it is lost, restore it from your backup"
+            problem = f"your {KEY_KINDS[kind]} key cannot be used: {error}. {advise_restoring(agent_dir.path)}"
             if kind in required:
                 raise type(error)(problem) from error
-            dialogue.print_lines(f"Warning: {wording.reword(problem)}. This letter may need it.")
+            dialogue.print_lines(f"Warning: {wording.reword(problem)}. This letter may need that key.")
 
 
 def require_answerable(agent_dir: AgentDirectory, vault: Vault, letter: Letter, question: Question) -> None:
