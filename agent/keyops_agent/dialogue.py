@@ -117,8 +117,7 @@ def ask(question: str, is_secret: bool = False) -> str:
     """Prompt for one line of text. Bytes that are not text are asked for again, and never reach a key or a card."""
     for _try in range(_MAX_ATTEMPTS):
         try:
-            typed = _read_line(question, is_secret)
-            typed.encode()  # in some locales, invalid bytes arrive as surrogates
+            typed = join_surrogates(_read_line(question, is_secret))
         except UnicodeError:  # its message would quote a byte of the secret
             print_lines(f"Try again: that was not valid {sys.stdin.encoding} text.")
         else:
@@ -127,6 +126,15 @@ def ask(question: str, is_secret: bool = False) -> str:
         f"the input is not valid {sys.stdin.encoding} text; set the terminal to that encoding, or LANG to the "
         "terminal's, and type it without corrections"
     )
+
+
+def join_surrogates(typed: str) -> str:
+    """Join the surrogate pairs in which a hidden prompt on Windows returns characters beyond U+FFFF.
+
+    Raises:
+        UnicodeError: A surrogate has no partner, which is how invalid bytes arrive in some locales.
+    """
+    return typed.encode("utf-16-le", "surrogatepass").decode("utf-16-le")
 
 
 def ask_or_stop(question: str, is_secret: bool = False) -> str:

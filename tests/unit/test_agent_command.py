@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_agent
-from keyops_agent import cli, directory, passphrases
+from keyops_agent import cli, dialogue, directory, passphrases
 
 OLD, NEW = "old passphrase", "neu: größer"
 
@@ -207,3 +207,9 @@ def test_a_killed_change_leaves_one_passphrase(enrolled, tmp_path):
         if not killed:
             break
     assert outcomes == {(0, 1), (1, 0)}
+
+
+def test_passphrase_from_a_windows_console_has_whole_characters():
+    assert dialogue.join_surrogates("Ł\ud842\udfb7") == "Ł\U00020bb7"
+    with pytest.raises(UnicodeError):
+        dialogue.join_surrogates("\udcc3\udcfc")
