@@ -101,7 +101,7 @@ def connect_to_vault(path: Path) -> Vault:
     for name, value in options.items():
         if spec[name]["type"] == "path":
             expanded[name] = os.path.expanduser(str(value))
-            if name != "path":  # certificates and credentials move with the directory; a copy of a vault is stale
+            if name in ("ca_cert", "client_cert", "client_key"):
                 expanded[name] = moved_paths.locate_file(path.parent, expanded[name])
     return open_vault(fill_defaults(spec, expanded), may_create=False)
 
