@@ -20,13 +20,15 @@ newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The stages of each tier, the longest first. The GitHub workflow names all of them too.
 quick_stages := unit-quick static molecule-default
 system_stages := integration-system unit-system leak-hunt molecule-hsm molecule-luks-and-age ansible-lint unit-host story static-system
-full_stages := released-plays integration-full unit-full unit-host-full molecule-fleet molecule-private-ca molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate sanity galaxy-importer docs
+full_stages := released-plays integration-full unit-full unit-host-full molecule-fleet molecule-private-ca molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate wine sanity galaxy-importer docs
 # For stages that run side by side, once their environments exist.
 installed := -o collection -o setup -o agent -o newest-environment
 run_stages := $(run) python -m harness.stages --make "$(MAKE) $(installed)"
 # Runs a stage, or leaves it out if it lacks a prerequisite: $(needs) STAGE PREREQUISITE... -- COMMAND
 needs := tests/tools/needs
 fleet := root debootstrap iproute2 openssh-client
+windows := wine binutils windows-python
+wine := tests/tools/wine
 step = @printf '\n== %s ==\n'
 
 first_targets := setup demo check test test-system test-all
@@ -50,6 +52,7 @@ test-system: components ## Run the slower tests and those with real components; 
 
 .PHONY: test-all
 test-all: export KEYOPS_TEST_ALL := true
+test-all: packages := --full
 test-all: components ## Run both, and whole matrices, the last release's plays, random histories, sanity, Galaxy's importer and the site; requires root (over an hour)
 	@$(run_stages) --jobs 3 $(quick_stages) $(system_stages) $(full_stages)
 
@@ -80,6 +83,13 @@ agent: ## Build the wheel of keyops-agent in .build/dist/, and install it in an 
 	@$(build)/venv-agent/bin/hatchling build --target wheel --clean --directory $(build)/dist
 	@$(build)/uv/bin/uv pip install --quiet --no-config --no-cache --offline --compile-bytecode --reinstall-package keyops-agent \
 		--python $(build)/venv-agent $(build)/dist/keyops_agent-*.whl
+
+.PHONY: agent-exe
+agent-exe: agent ## Build keyops-agent.exe and its checksum in .build/exe/, under Wine
+	@$(needs) $@ $(windows)
+	@$(wine) --install $(build)/dist/keyops_agent-*.whl
+	@$(wine) python tests/tools/build_exe.py $(build)/exe
+	@ls -1 $(build)/exe/*
 
 .PHONY: dist
 dist: setup agent ## Build the collection and the wheel of keyops-agent in .build/dist/
@@ -112,7 +122,7 @@ soak: ## Repeat kills, faults and fuzzing many times with a new seed, without th
 	@tests/tools/system-packages --soak
 	@$(MAKE) setup agent vault-servers
 	@$(MAKE) --output-sync=target $(installed) -o vault-servers warm= HISTORIES=$$((30 * $${KEYOPS_SOAK:-10})) KEEP_GOING=true --keep-going -j 2 \
-		repetitions simulate systemd systemd-unlock selinux starttls hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux tutorial
+		repetitions simulate systemd systemd-unlock selinux starttls hashicorp molecule-fleet-hashicorp molecule-luks-and-age-sqlite ten-years-variants released-demos without-linux wine-exe tutorial
 
 .PHONY: repetitions
 repetitions: setup
@@ -155,6 +165,21 @@ linux_only := keys_at_hand_are_sealed or work_did_not_make or service_still_read
 without-linux: setup ## Run the controller's and the agents' unit tests without Linux-only calls and /proc
 	@PYTHONPATH=$(CURDIR)/tests/tools/without_linux $(run) pytest -n 2 -k 'not ($(linux_only))' tests/unit/plugins/plugin_utils
 
+.PHONY: wine
+wine: setup agent ## Install the wheel of keyops-agent under Wine, enrol, and answer every kind of letter
+	@$(needs) $@ $(windows) -- $(MAKE) run-wine
+
+.PHONY: wine-exe
+wine-exe: setup agent-exe ## Run the same tests with keyops-agent.exe
+	@KEYOPS_AGENT_EXE=$(build)/exe/keyops-agent.exe $(MAKE) run-wine
+
+# The first pytest command is that of the workflow's job on Windows.
+.PHONY: run-wine
+run-wine:
+	@$(wine) --install $(build)/dist/keyops_agent-*.whl
+	@tests/tools/stage windows $(wine) python -m pytest -c tests/windows/pytest.ini
+	@$(run) tests/tools/stage wine $(warm) pytest $(no_hang) $(slowest) tests/wine
+
 .PHONY: released-demos
 released-demos: setup ## Run each release's own demo against this checkout
 	@for archive in tests/released/demos/*.tar.xz; do \
@@ -173,7 +198,7 @@ tutorial: dist ## Follow the tutorial outside the checkout, from the built files
 .PHONY: machine
 machine:
 	$(step) "system packages"
-	@tests/tools/system-packages
+	@tests/tools/system-packages $(packages)
 	@if [ "$$(id -u)" -eq 0 ] && ! command -v micromamba >/dev/null; then $(MAKE) conda-forge; fi
 
 # One after another, since they share uv and the Pythons.

@@ -29,11 +29,15 @@ jobs:
           - molecule-ten-years molecule-local molecule-private-ca
           - released-plays
           - simulate
+          - wine
           - sanity lint
           - dist galaxy-importer docs
     uses: ./.github/workflows/make.yml
     with:
       arguments: ${{ matrix.targets }}
+
+  windows:
+    uses: ./.github/workflows/windows.yml
 
   sanity:
     strategy:

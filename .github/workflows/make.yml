@@ -34,9 +34,11 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - name: Install the system packages
+        env:
+          PACKAGES: ${{ inputs.arguments == 'wine' && '--full' || '' }}
         run: |
           git config --global --add safe.directory "$PWD"
-          tests/tools/system-packages
+          tests/tools/system-packages "$PACKAGES"
       - name: Run make
         env:
           ARGUMENTS: ${{ inputs.arguments }}

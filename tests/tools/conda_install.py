@@ -22,8 +22,6 @@ async def install(prefix: Path, package: str, cache: Path, platform_name: str) -
     platform = rattler.Platform(platform_name) if platform_name else rattler.Platform.current()
     gateway = rattler.Gateway(cache_dir=cache / "index")
     virtual_packages = rattler.VirtualPackage.detect()
-    if platform.is_windows:
-        virtual_packages = [rattler.GenericVirtualPackage(rattler.PackageName("__win"), rattler.Version("10"), "0")]
     records = await rattler.solve(
         ["conda-forge"], [package], platforms=[platform, "noarch"], gateway=gateway, virtual_packages=virtual_packages
     )

@@ -35,6 +35,7 @@ _PATH = os.environ.get("PATH", os.defpath)
 #: Debian packages, with the programs and the files (absolute paths) that the tests use.
 PACKAGES = {
     "age": ("age", "age-keygen"),
+    "binutils": ("ld",),
     "chromium": ("chromium",),
     "cron": ("cron",),
     "cryptsetup-bin": ("cryptsetup",),
@@ -82,6 +83,7 @@ PACKAGES = {
     "tcpdump": ("tcpdump",),
     "tpm2-abrmd": ("tpm2-abrmd",),
     "vsmartcard-vpcd": ("/usr/lib/pcsc/drivers/serial/libifdvpcd.so",),
+    "wine": ("wine",),
     "ykcs11": (f"{_LIBRARIES}/libykcs11.so.2",),
     "zstd": ("zstd",),
 }
@@ -177,6 +179,9 @@ _OTHER_PREREQUISITES = {
         partial(_tool_reports_available, "vendor-library", "--available"),
     ),
     "actionlint": Prerequisite("actionlint", f"put it on the PATH, or {_FROM_CONDA_FORGE}", _has_actionlint),
+    "windows-python": Prerequisite(
+        "Python for Windows", _FROM_CONDA_FORGE, partial(_has_conda_program, "wine/python/python.exe")
+    ),
     "hashicorp-vault": Prerequisite(
         "HashiCorp Vault", f"set KEYOPS_HASHICORP_VAULT=/path/to/vault, or {_FROM_CONDA_FORGE}", _has_hashicorp_vault
     ),

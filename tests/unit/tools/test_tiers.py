@@ -71,3 +71,10 @@ def test_every_molecule_scenario_is_in_a_tier():
 
     assert scenarios
     assert {f"molecule-{name}" for name in scenarios} <= set(stages)
+
+
+def test_wine_runs_the_pytest_command_of_the_windows_job():
+    job = yaml.safe_load((CHECKOUT / ".github/workflows/windows.yml").read_text())["jobs"]["agent"]
+    (command,) = {step["run"] for step in job["steps"] if "pytest" in step.get("run", "")}
+
+    assert f"$(wine) {command}\n" in (CHECKOUT / "Makefile").read_text()
