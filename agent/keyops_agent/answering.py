@@ -10,6 +10,7 @@ import importlib
 import os
 import socket
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypedDict
 
@@ -31,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     SendStep,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
@@ -46,6 +48,15 @@ class AgentOptions(UnlockedKeyOptions):
     """The options that are the same for every module that answers a letter."""
 
     allow_file: bool
+
+
+class _Rehearsal(ControllerTask[Mapping[str, object]]):
+    """A task in check mode whose refusal is logged, because it prevents the real task that would have logged it."""
+
+    @property
+    def log(self) -> TaskLog:
+        """The task's log. A letter's file carries no event back, so nothing is logged for it."""
+        return replace(super().log, check_mode=isinstance(self.vault, CarriedVault))
 
 
 class _ProblemRow(TypedDict, total=False):
@@ -76,6 +87,8 @@ def _read_parts(files: Sequence[str]) -> list[armour.Part]:
     """Return the parts of a letter in these files. An error names only the file that causes it."""
     parts = []
     for path in files:
+        if os.path.isdir(path):
+            raise FormatError(f"{path} is a directory, not a letter; use the file that the officer has sent you")
         try:
             parts.extend(armour.read_parts(armour.LETTER, path))
         except FormatError as error:
@@ -91,7 +104,10 @@ def connect_to_vault(path: Path) -> Vault:
     spec: Any = _options.VAULT["vault"]["options"]
     options = read_yaml(path).get("keyops_vault")
     if not isinstance(options, dict):
-        raise OptionError(f"name the file of a letter; or, for a vault server, put keyops_vault into {path}")
+        raise OptionError(
+            "name the file of a letter, or drop it on the program. If your organization has a vault server, save the "
+            f"login that the officer gives you (keyops_vault) as {path}"
+        )
 
     unknown_names = sorted(str(name) for name in options.keys() - spec.keys())
     if unknown_names:
@@ -135,16 +151,17 @@ def perform_step(vault: Vault, question: Question, options: AgentOptions, on_row
         raw = {**outcome.extra, "changed": outcome.changed, "results": outcome.results, "warnings": outcome.warnings}
         return HostReply(outcome.changed, outcome.results, outcome.relay, raw)
 
-    return run_controller_side(vault, question.module, params, call_host_side, check_mode=False)
+    return run_controller_side(vault, question.module, params, call_host_side, is_rehearsal=False)
 
 
 def run_controller_side(
-    vault: Vault, module: str, params: Mapping[str, object], call_host_side: SendStep, check_mode: bool
+    vault: Vault, module: str, params: Mapping[str, object], call_host_side: SendStep, is_rehearsal: bool
 ) -> TaskResult:
     """Run the controller code of an Ansible module in this process, and return its result."""
     controller_side = importlib.import_module(f"{_PLUGINS}.plugin_utils._tasks.{module}")
     actor = f"{params['agent']}@{socket.gethostname()}"
-    task = ControllerTask(params, vault, check_mode, "localhost", actor, call_host_side, transport="local")
+    task_class = _Rehearsal if is_rehearsal else ControllerTask
+    task = task_class(params, vault, is_rehearsal, "localhost", actor, call_host_side, transport="local")
     return controller_side.run(task)
 
 

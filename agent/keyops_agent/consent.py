@@ -8,9 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileNotAllowed,
-)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.personal_keys import KeyRing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     DECLINED,
@@ -70,11 +67,6 @@ def _confirm_exposure(question: Question) -> bool:
     if question.exposes_token_key and guidance.is_guided():
         dialogue.require_yes("Do your organization's rules allow such a key to be recovered outside a hardware token?")
         return True
-    if question.needs_allow_file:
-        raise FileNotAllowed(
-            "a key from a hardware token would become readable. Add --allow-file only if your organization's rules "
-            "allow that; otherwise ask the officer for a request that recovers it inside a token"
-        )
     return False
 
 
@@ -128,7 +120,9 @@ def answer_interactively(
 
         question = read_question(vault, letter)
         _print_summary(agent_dir, question.lines, letter_arguments)
-        prechecks.require_answerable(agent_dir, vault, letter, question)
+        prechecks.require_answerable(
+            agent_dir, vault, letter, question, may_allow_file=allow_file or guidance.is_guided()
+        )
         allow_file = allow_file or _confirm_exposure(question)
         _require_codes(question)
 

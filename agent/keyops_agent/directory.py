@@ -89,8 +89,11 @@ def needs_pin(key: str) -> bool:
 
 def advise_restoring(path: Path | None = None) -> str:
     """Return the remedy for missing keys. ``path`` is where they belong, by default ``~/keyops``."""
+    # A whole directory would end up inside an incomplete one, where it is not used.
+    is_incomplete = path is not None and any(os.path.exists(path / f"{stem}.pem") for stem in KEY_KINDS.values())
+    source = "the files in their directory" if is_incomplete else "their whole directory"
     return (
-        f"Restore your keys: copy their whole directory from your backup or your old computer to "
+        f"Restore your keys: copy {source} from your backup or your old computer to "
         f"{path or _get_home()}. If you have no copy, call the officer: new keys cannot answer letters for the old ones"
     )
 

@@ -80,6 +80,9 @@ def _ask_for_command(context: click.Context) -> list[str]:
         )
         context.exit()
     if action == "enrol":
+        dialogue.print_lines(
+            "If you have enrolled before, type no and restore your keys: new keys cannot answer your letters."
+        )
         return ["enrol", "--", dialogue.ask_text("Your name, as agreed with the officer")]
     if action not in ("answer", "decline", "show"):
         return [action]
@@ -88,8 +91,6 @@ def _ask_for_command(context: click.Context) -> list[str]:
     letter = split_paths(typed)
     if action == "decline":
         return ["answer", "--decline", dialogue.ask_text("Your reason, for the officer"), "--", *letter]
-    if action == "show" and not letter:
-        letter = [dialogue.ask_text("ID of the letter")]
     return [action, "--", *letter]
 
 

@@ -152,6 +152,7 @@ def renew(chosen: Path | None, days: int) -> None:
     agent_dir = choose_directory(chosen)
     directory.require_certificates(agent_dir)
     enrolment.require_renewable(agent_dir)
+    prechecks.require_csrs(agent_dir)
     prechecks.require_keys(agent_dir)
     prechecks.require_writable(agent_dir.path)
     with KeyRing() as ring:

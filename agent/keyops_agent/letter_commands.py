@@ -93,19 +93,20 @@ def answer(
 
 
 @click.command("show")
-@click.argument("letter", nargs=-1, required=True)
+@click.argument("letter", nargs=-1)
 @directory_option
 @_vault_option
 def show_letter(letter: tuple[str, ...], chosen: Path | None, login: Path | None) -> None:
     """List everything that a letter covers. Nothing is signed, and no passphrase is needed.
 
-    LETTER is its file, the files of all its parts, or its ID on the vault server.
+    LETTER is its file, the files of all its parts, or its ID on the vault server. Without LETTER, list the IDs.
     """
-    if _is_letter_id(letter[0]):
+    if not letter or _is_letter_id(letter[0]):
         agent_dir = choose_directory(chosen)
         with answering.connect_to_vault(login or agent_dir.path / "vault.yml") as vault:
-            parsed = _find_letter(agent_dir, vault, "".join(letter))
-            print_letter(vault, parsed)
+            letter_id = "".join(letter) or _offer_waiting_letters(agent_dir, vault)
+            if letter_id:
+                print_letter(vault, _find_letter(agent_dir, vault, letter_id))
     else:
         files = [os.path.realpath(path) for path in letter]
         parsed, carried_vault = answering.read_letter(files, {})

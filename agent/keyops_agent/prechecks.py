@@ -4,7 +4,7 @@
 
 """Find what would make a command fail, before the agent telephones anyone or types a secret.
 
-These checks only save the agent's time. They sign and store nothing, and the real step relies on none of them.
+These checks only save the agent's time. They sign nothing, and the real step relies on none of them.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
+    FileNotAllowed,
     FrozenRefused,
     KeyUnreadable,
     RequesterApproves,
@@ -81,6 +82,14 @@ def require_certified_keys(agent_dir: AgentDirectory) -> None:
     require_key_files(AgentDirectory(agent_dir.path, agent_dir.name, keys))
 
 
+def require_csrs(agent_dir: AgentDirectory) -> None:
+    """Raise FileError if a CSR is missing, from which a certificate would be renewed."""
+    for kind in agent_dir.keys:
+        path = agent_dir.get_file_path(kind, "csr")
+        if kind != "post_quantum" and not os.path.exists(path):
+            raise FileError(f"{path} is missing; copy that file from your backup, or call the officer")
+
+
 def require_keys(agent_dir: AgentDirectory, kinds: Iterable[str] = KEY_KINDS) -> None:
     """Raise KeyopsError if a card is absent, or a key file of these kinds is unusable."""
     require_cards(agent_dir)
@@ -103,26 +112,50 @@ def require_key_files(agent_dir: AgentDirectory, kinds: Iterable[str] = KEY_KIND
             dialogue.print_lines(f"Warning: {wording.reword(problem)}. This letter may need that key.")
 
 
-def require_answerable(agent_dir: AgentDirectory, vault: Vault, letter: Letter, question: Question) -> None:
-    """Raise the KeyopsError with which a letter's step would fail, as far as it is known without a private key."""
-    if question.requester_id in agent_dir.key_ids:
-        raise RequesterApproves("you signed this request with your own key and cannot approve it: another agent must")
+def require_answerable(
+    agent_dir: AgentDirectory, vault: Vault, letter: Letter, question: Question, may_allow_file: bool
+) -> None:
+    """Raise the KeyopsError with which a letter's step would fail, as far as it is known without a private key.
+
+    The step is rehearsed, and each of its errors is raised in place of the host code. The controller code therefore
+    logs it on a vault server, with the same action and keys as in the real step.
+
+    Args:
+        may_allow_file: Whether the agent has given --allow-file, or will be asked for it.
+    """
+    # The real step does not start without these, so their absence is not logged.
+    require_cards(agent_dir)
+    require_key_files(AgentDirectory(agent_dir.path, agent_dir.name, {"signing": agent_dir.keys["signing"]}))
     kinds = ["signing"] if letter.step.name in _SIGNING_STEPS else ["signing", "encryption", "wrapping"]
-    require_keys(agent_dir, kinds)
+    are_keys_checked = False
 
     def call_host_side(
         step: str | None, relay: object = None, predicting: bool = False, **_option_overrides: object
     ) -> AnyHostReply:
-        """Identify the agent from the letter, and end the rehearsal at any other call."""
+        """Refuse what the host code would, identify the agent from the letter, and otherwise end the rehearsal."""
+        nonlocal are_keys_checked
+        if not are_keys_checked:
+            require_key_files(agent_dir, kinds)
+            are_keys_checked = True
         if step == share_handover.IDENTIFY.name:  # the same in all steps that move shares
             return HostReply(False, [], {"agent_id": letter.to.agent_id}, {})
+
+        if question.requester_id in agent_dir.key_ids:
+            raise RequesterApproves(
+                f"{letter.to.name} signed this request with their own key and cannot approve it: another agent must"
+            )
         if letter.step.name == "approve":
             _require_unfrozen(cast(recovery_approval.ApproveRequest, relay))
+        if question.needs_allow_file and not may_allow_file:
+            raise FileNotAllowed(
+                "a key from a hardware token would become readable. Add --allow-file only if your organization's rules "
+                "allow that; otherwise ask the officer for a request that recovers it inside a token"
+            )
         raise _PrivateKeyNeeded
 
     params = {**agent_dir.build_key_options(None, None), "agent": letter.to.name, **question.options}
     with contextlib.suppress(_PrivateKeyNeeded):
-        answering.run_controller_side(vault, question.module, params, call_host_side, check_mode=True)
+        answering.run_controller_side(vault, question.module, params, call_host_side, is_rehearsal=True)
 
 
 def _require_unfrozen(request: recovery_approval.ApproveRequest) -> None:

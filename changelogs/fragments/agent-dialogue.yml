@@ -5,4 +5,5 @@ minor_changes:
   - >-
     keyops-agent - missing keys and cards, frozen keys and other obstacles are reported before the first code or
     passphrase, and errors give remedies for agents. ``no`` stops at any prompt.
+  - keyops-agent - ``show`` without a letter lists the letters on the vault server.
   - keyops-agent - a very weak new passphrase gets a warning.

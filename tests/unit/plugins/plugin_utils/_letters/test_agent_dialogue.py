@@ -7,22 +7,25 @@
 from __future__ import annotations
 
 import datetime
+import json
 import shlex
 import shutil
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from agents.post import Post
 from click.testing import CliRunner
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RequesterApproves
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from keyops_agent import cli, dialogue, listings, wording
+from keyops_agent import answering, cli, dialogue, directory, listings, prechecks, questions, wording
 from keyops_agent.certificate_names import CertificateNames
 
 
@@ -89,11 +92,86 @@ def test_obstacles_are_reported_before_the_call(firm, home, letter, monkeypatch)
     assert_refused("is frozen: it seemed to sign", letter_id)
 
     (home / "keyops/anna/encryption.key").write_text("damaged")
-    assert_refused("from your backup", letter)
+    assert_refused("copy the files in their directory from your backup", letter)
 
     later = times.now() + datetime.timedelta(days=5)
     monkeypatch.setattr(times, "now", lambda: later)
     assert_refused("Ask the officer for a new letter", letter)
+
+
+def log_in(firm, home):
+    """Give anna direct access to the vault, as to a server; return the ID of her first letter."""
+    (home / "keyops/anna/vault.yml").write_text(f"keyops_vault: {{path: {firm.path}}}")
+    return run(home, "answer").output[:12]
+
+
+def read_events(firm):
+    with open_vault({"path": str(firm.path)}) as vault:
+        return [json.loads(content) for _path, content in sorted(vault.read(vault.list("events/")).items())]
+
+
+def assert_logged_early(firm, home, outcome, error_class):
+    before = len(read_events(firm))
+    result = run(home, log_in(firm, home))
+    assert result.exit_code == 1 and "To agree" not in result.output
+    (event,) = read_events(firm)[before:]
+    assert (event["action"], event["outcome"]) == ("approve", outcome)
+    assert event["detail"].startswith(error_class) and event["actor"].startswith("anna@")
+    assert firm.key_ids["mail1"] in str(event["keys"])
+
+
+def test_an_early_refusal_is_logged_and_a_stop_is_not(firm, home, letter):
+    before = read_events(firm)
+    assert "Stopped" in run(home, log_in(firm, home), typed=["no"]).output
+    assert read_events(firm) == before
+
+    with open_vault({"path": str(firm.path)}) as vault:
+        freezes.freeze(vault, firm.key_ids["mail1"], "it seemed to sign")
+    assert_logged_early(firm, home, "refused", "FrozenRefused")
+    (home / "keyops/anna/encryption.key").write_text("damaged")
+    assert_logged_early(firm, home, "failed", "KeyUnreadable")
+
+
+def test_the_requester_is_refused_early(firm, post):
+    folder = firm.people["anna"].folder
+    own = {"signing_key": str(folder / "signing.key"), "signing_certificate": str(folder / "signing.pem")}
+    firm.scene.ask(firm.scene.machine("new"), [firm.key_ids["mail1"]], owner="owner", **own)
+    anna = directory.read(folder)
+    letter, _carried = answering.read_letter(post.letter_for("ben"), {})  # the officer writes none to a requester
+    letter = replace(letter, to=replace(letter.to, name="anna", agent_id=anna.key_ids[0], signer_id=anna.key_ids[1]))
+    with open_vault({"path": str(firm.path)}) as vault, pytest.raises(RequesterApproves, match="another agent must"):
+        prechecks.require_answerable(anna, vault, letter, questions.read_question(vault, letter), may_allow_file=False)
+    event = read_events(firm)[-1]
+    assert (event["action"], event["outcome"]) == ("approve", "refused") and "RequesterApproves" in event["detail"]
+
+
+def test_a_proof_with_a_damaged_key_still_reaches_the_officer(firm, home):
+    post = Post(firm)
+    (home / "keyops/anna/encryption.key").write_text("damaged")
+    result = run(home, *post.letter_for("anna"), "--output", post.desk)
+    assert "your reply says so" in result.output and list(post.desk.glob("*.reply.txt"))
+
+
+def test_every_other_choice_of_the_menu(firm, home, letter, monkeypatch):
+    monkeypatch.setattr(dialogue, "is_terminal", lambda: True)
+    assert "login that the officer gives you" in run(home, typed=["1", ""]).output
+    assert "is a directory, not a letter" in run(home, home / "keyops").output
+    log_in(firm, home)
+    for typed, exit_code, text in (
+        (["no"], 1, "Stopped"),
+        (["1", "", "1", "no"], 1, "Code from the requester"),
+        (["3", letter], 0, "Archived from"),
+        (["3", "", "1"], 0, "Archived from"),
+        (["2", "", "I doubt it", "1"], 0, "Your reply is on the vault server"),
+        (["4"], 0, "keys of anna work"),
+        (["5", "no"], 1, "restore your keys"),
+        (["5", "vera", "no"], 1, "New passphrase"),
+        (["6"], 0, "Do not enrol again"),
+        (["7", "no"], 1, "New passphrase"),
+        (["8"], 1, ".csr is missing; copy that file"),  # only a renewal needs CSRs, which this agent lacks
+    ):
+        result = run(home, typed=typed)
+        assert result.exit_code == exit_code and text in result.output, (typed, result.output)
 
 
 def test_names_come_only_from_the_keys_own_certificate_and_are_escaped(firm, capsys):

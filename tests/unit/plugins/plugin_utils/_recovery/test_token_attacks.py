@@ -15,6 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 import pytest
+from click.testing import CliRunner
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, padding
@@ -32,7 +33,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     ShareMismatch,
     WrappedKeyNotProven,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import (
+    canonical,
+    paths,
+    record,
+    spoken_code,
+    times,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key
@@ -45,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.appro
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import recovery_request
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from keyops_agent import cli, dialogue
 
 Wrap = Callable[["TokenOwner", RecoveryGroup, RecoveryAgent], WrappedKey]
 
@@ -241,6 +249,32 @@ def test_the_agent_needs_its_wrapping_key(owner, tmp_path):
     for wrapping_key in (None, str(other)):
         with pytest.raises(AgentUnknown):
             owner.approve(0, request_id, wrapping_key=wrapping_key)
+
+
+def test_the_agents_command_settles_a_file_before_the_call(owner, tmp_path, monkeypatch):
+    owner.archive(honest)
+    code = spoken_code.format_code(owner.ask())
+    rows = owner.scene.machine("controller").run("recovery_agents", recovery_groups=owner.scene.groups())["results"]
+    (letter,) = (row["files"][0] for row in rows if (row["agent"], row["step"]) == ("agent-1", "approve"))
+    letter_id = letter.removesuffix(".letter.txt")[-12:]
+    login = tmp_path / "vault.yml"
+    login.write_text(f"keyops_vault: {{path: {owner.scene.vault_path}}}")
+
+    def run(*arguments, typed=""):
+        words = [*arguments, "--dir", str(owner.scene.agents[0].folder), "--vault", str(login)]
+        return CliRunner().invoke(cli.main, words, input=typed, catch_exceptions=False)
+
+    refused = run("answer", letter_id)
+    assert refused.exit_code == 1 and "Add --allow-file" in refused.output and "Code from" not in refused.output
+    with open_vault({"path": str(owner.scene.vault_path)}) as vault:
+        (event,) = vault.read(vault.list("events/")[-1:]).values()
+    assert b"FileNotAllowed" in event and owner.key_id.encode() in event
+    assert run("answer", letter, "--allow-file", typed=f"{code}\n").exit_code == 0
+
+    monkeypatch.setattr(dialogue, "is_terminal", lambda: True)
+    stopped = run(letter, typed="no\n")
+    assert "Stopped" in stopped.output and "Code from" not in stopped.output
+    assert run(letter, typed=f"yes\n{code}\n").exit_code == 0
 
 
 def test_a_file_needs_every_agents_word(owner):
