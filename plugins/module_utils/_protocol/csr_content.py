@@ -51,7 +51,7 @@ class SignerRequestOptions(RequestOptions, LimitOptions):
     tls_feature: list[str]
 
 
-class ContentOptions(SignerRequestOptions):
+class ContentOptions(SignerRequestOptions):  # pylint: disable=duplicate-bases
     """All options that determine the content of a CSR."""
 
     challenge_password: str | None

@@ -9,7 +9,7 @@ from __future__ import annotations
 import hashlib
 import itertools
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import ke
 pytestmark = pytest.mark.full
 
 GENERATION = [(key_pairs, "_generate_from_templates")]
-TOKEN_WRITES = [*GENERATION, (_pkcs11.Object, "__setitem__"), (_pkcs11.Object, "destroy")]
+TOKEN_WRITES = (*GENERATION, (_pkcs11.Object, "__setitem__"), (_pkcs11.Object, "destroy"))
 
 
 class DeviceSite(Bench):
@@ -51,7 +51,7 @@ class DeviceSite(Bench):
         work = partial(super().run, action, {"keys": [self.item], **self.options, **options}, variables)
         return run_until_step(work, 0, writes=()).value
 
-    def kill(self, action: str, number: int, writes: list = TOKEN_WRITES, **options: object) -> bool:
+    def kill(self, action: str, number: int, writes: Sequence = TOKEN_WRITES, **options: object) -> bool:
         """Run a task until this write to the token, and return whether it got that far."""
         work = partial(super().run, action, {"keys": [self.item], **self.options, **options})
         return run_until_step(work, number, writes).was_killed

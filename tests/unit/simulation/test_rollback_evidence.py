@@ -53,7 +53,7 @@ class Jobs:
         """Append events, restore the vault's earlier state, and return the last lost head."""
         self.back_up()
         with self.open_vault() as vault:
-            for _ in range(count):
+            for _number in range(count):
                 head = event_log.append(vault, action="audit", outcome="success", actor="test", host="localhost")
         self.restore()
         return {"number": head.number, "digest": head.digest}

@@ -39,10 +39,10 @@ class RestrictedVault(MemoryVault):
 
     batches = 0
 
-    def _exists(self, names):
+    def _exists(self, names):  # pylint: disable=arguments-renamed
         return frozenset(self._read(names))
 
-    def _read(self, names):
+    def _read(self, names):  # pylint: disable=arguments-renamed
         self.batches += 1
         if not all(name.startswith(paths.FREEZES) for name in names):
             raise VaultForbidden("the policy forbids this read")
