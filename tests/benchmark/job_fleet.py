@@ -13,6 +13,7 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
+import yaml
 from measure import FLEET, FOLDER, HOSTS, on_host
 
 SSH = "ssh"
@@ -22,13 +23,15 @@ _USAGES = (("key_agreement", "keyAgreement"), ("authentication", "digitalSignatu
 
 @dataclass(frozen=True)
 class Fleet:
-    """The SSH hosts (``ssh``), or a number of hosts with the connection ``local``."""
+    """The first ``ssh_hosts`` SSH hosts (``ssh``), or a number of hosts with the connection ``local``."""
 
     name: str
+    ssh_hosts: int = len(HOSTS)
 
     @property
     def hosts(self) -> list[str]:
-        return list(HOSTS) if self.name == SSH else [f"host{number + 1}" for number in range(int(self.name))]
+        count = self.ssh_hosts if self.name == SSH else int(self.name)
+        return [f"host{number + 1}" for number in range(count)]
 
     def __str__(self) -> str:
         return f"{len(self.hosts)} {'SSH' if self.name == SSH else 'local'}"
@@ -42,16 +45,25 @@ class Fleet:
     def write_inventory(self, folder: Path, variables: dict) -> list[Path]:
         """Write an inventory in which all hosts have these variables, and return its sources."""
         file = folder / "inventory.json"
-        if self.name != SSH:
+        if self.name == SSH:
+            running = yaml.safe_load((FLEET / "inventory.yml").read_text())["fleet"]
+            hosts = {host: running["hosts"][host] for host in self.hosts}
+            variables = {**running["vars"], **variables}
+        else:
+            hosts = {host: {} for host in self.hosts}
             variables = {**variables, "ansible_connection": "local", "ansible_python_interpreter": sys.executable}
-        file.write_text(json.dumps({"fleet": {"hosts": {host: {} for host in self.hosts}, "vars": variables}}))
-        return [FLEET / "inventory.yml", file] if self.name == SSH else [file]
+        file.write_text(json.dumps({"fleet": {"hosts": hosts, "vars": variables}}))
+        return [file]
 
 
 class Job:
-    """Keys, CSRs and certificates for a fleet, in new directories on the controller and on each host."""
+    """Keys, CSRs and certificates for a fleet, in new directories on the controller and on each host.
 
-    def __init__(self, fleet: Fleet, keys: int, ca: Path) -> None:
+    Both sides sign on ``ca_host``. Without one, we sign on the controller and the peer signs on each host.
+    """
+
+    def __init__(self, fleet: Fleet, keys: int, ca: Path, ca_host: str | None = None) -> None:
+        self._ca_host = ca_host
         self.fleet, self.keys, self._ca = fleet, keys, ca
         self.folder = Path(tempfile.mkdtemp(dir=FOLDER, prefix="job-"))
         parent = on_host(HOSTS[0], "pwd") if fleet.name == SSH else FOLDER
@@ -60,9 +72,11 @@ class Job:
         self._sample = sorted({fleet.hosts[0], fleet.hosts[len(fleet.hosts) // 2], fleet.hosts[-1]})
         for host in fleet.hosts:
             fleet.run(host, f"umask 077 && mkdir -p {self._base}/{host}")
+        if ca_host:
+            self._copy_ca(ca_host, f"{self._base}/ca")
 
     def write_our_inventory(self, vault: dict, groups: list[dict]) -> list[Path]:
-        """The inventory for ``provision`` and ``rotate``. The CA stays on the controller."""
+        """The inventory for ``provision`` and ``rotate``."""
         keys = [
             {
                 "key": f"{path}.key",
@@ -72,11 +86,15 @@ class Job:
             }
             for path, name, (usage, _key_usage) in self._list_keys()
         ]
-        ca = {"key": f"{self._ca}/ca.key", "certificate": f"{self._ca}/ca.pem", "days": 90}
+        if self._ca_host:
+            ca = {"host": self._ca_host, "key": f"{self._base}/ca/ca.key", "certificate": f"{self._base}/ca/ca.pem"}
+        else:
+            records = f"{self.folder}/ca-records"
+            ca = {"key": f"{self._ca}/ca.key", "certificate": f"{self._ca}/ca.pem", "records": records}
         variables = {
             "keyops_strict": True,
             "keyops_keys": keys,
-            "keyops_issuer": {"authority": {**ca, "records": f"{self.folder}/ca-records"}},
+            "keyops_issuer": {"authority": {**ca, "days": 90}},
             "keyops_vault": vault,
             "keyops_recovery_groups": groups,
             "keyops_state_dir": f"{self._directory}/state",
@@ -84,12 +102,15 @@ class Job:
         return self.fleet.write_inventory(self.folder, variables)
 
     def write_peer_inventory(self) -> list[Path]:
-        """The inventory for ``plays/peer.yml``. The peer signs on the host, so each host gets a copy of the CA."""
-        for host in self.fleet.hosts:
-            for file in ("ca.key", "ca.pem"):
-                self.fleet.run(host, f"umask 077 && cat >{self._base}/{host}/{file}", (self._ca / file).read_text())
+        """The inventory for ``plays/peer_ca_host.yml`` if the CA has a host, and otherwise for ``plays/peer.yml``."""
+        if self._ca_host:
+            ca = {"bench_ca": f"{self._base}/ca/ca", "bench_ca_host": self._ca_host}
+        else:
+            ca = {"bench_ca": f"{self._directory}/ca"}
+            for host in self.fleet.hosts:
+                self._copy_ca(host, f"{self._base}/{host}")
         keys = [{"path": path, "name": name, "key_usage": usages[1]} for path, name, usages in self._list_keys()]
-        return self.fleet.write_inventory(self.folder, {"bench_keys": keys, "bench_ca": f"{self._directory}/ca"})
+        return self.fleet.write_inventory(self.folder, {"bench_keys": keys, **ca})
 
     def verify(self) -> None:
         """On the first, middle and last host: each CSR and certificate matches its key, and the chain verifies."""
@@ -108,6 +129,11 @@ class Job:
         """Digests of the keys, CSRs and certificates on the same hosts."""
         files = "key*.key key*.csr key*.pem"
         return [self.fleet.run(host, f"cd {self._base}/{host} && sha256sum {files}") for host in self._sample]
+
+    def _copy_ca(self, host: str, directory: str) -> None:
+        for file in ("ca.key", "ca.pem"):
+            command = f"umask 077 && mkdir -p {directory} && cat >{directory}/{file}"
+            self.fleet.run(host, command, (self._ca / file).read_text())
 
     def _list_keys(self) -> list[tuple[str, str, tuple[str, str]]]:
         names = [f"key{number + 1}" for number in range(self.keys)]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The bench: three SSH hosts, the two sides that are measured on them, and one timed play.
+"""The bench: SSH hosts, the two sides that are measured on them, and one timed play.
 
 Both sides use the same connections, which are open before anything is measured, the same pipelining and the same hosts.
 A play's time is that of the whole command. A play that does not change what it should, or changes what it should not,
@@ -25,7 +25,8 @@ from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 BUILD = CHECKOUT / ".build"
-FLEET = BUILD / f"fleet-{os.environ.get('KEYOPS_FLEET', 'bench')}"
+FLEET_NAME = os.environ.get("KEYOPS_FLEET") or "bench"
+FLEET = BUILD / f"fleet-{FLEET_NAME}"
 FOLDER = BUILD / "bench"
 PLAYS = CHECKOUT / "tests" / "benchmark" / "plays"
 HOSTS = ("host1", "host2", "host3")
@@ -136,17 +137,18 @@ def _did(output: str, changed: bool | None) -> bool:
 
 def on_host(host: str, command: str, stdin: str = "") -> str:
     """What a command prints on a host."""
-    ssh = ["ssh", "-F", str(FLEET / "ssh_config"), host, command]
+    reuse = ["-o", "ControlMaster=auto", "-o", "ControlPersist=600s", "-S", f"{FLEET}/%n.socket"]
+    ssh = ["ssh", "-F", str(FLEET / "ssh_config"), *reuse, host, command]
     done = subprocess.run(ssh, input=stdin, capture_output=True, text=True, check=False)
     if done.returncode:
         sys.exit(f"{done.stderr}\n{host}: {command} exited with {done.returncode}")
     return done.stdout.strip()
 
 
-def install_library() -> None:
+def install_library(hosts: Sequence[str] = HOSTS) -> None:
     """Install what sealing needs on the SSH hosts, from their own package source."""
     install = "sudo apt-get update -qq && sudo apt-get install -y -qq python3-pycryptodome"
-    for host in HOSTS:
+    for host in hosts:
         on_host(host, f"python3 -c 'import Cryptodome' || ({install})")
 
 

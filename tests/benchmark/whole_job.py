@@ -31,10 +31,9 @@ from measure import BUILD, CHECKOUT, FOLDER, LOOP, OURS, PLAYS, Side, fresh_fold
 sys.path[:0] = [str(BUILD / "collections"), str(CHECKOUT / "tests" / "lib")]
 
 from issuers import authorities
+from job_vault import create_mount, require_archived
 from plays import story
 from vaults.openbao_cluster import Cluster
-
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 #: This size only shows the cost of one more host, so it gets no peer.
 _BETWEEN = "30"
@@ -102,10 +101,7 @@ class Bench:
         playbooks = {**_PROVISION, ROTATE: "keyops.lifecycle.rotate"} if keys == 2 else _PROVISION
         trial = Trial(Setting(fleet, keys, backend), OURS, job.write_our_inventory(vault, self._groups), playbooks, job)
         trial.run_first()
-        with open_vault(vault, True) as opened:
-            archived = len({name.split("/")[1] for name in opened.list("records/")})
-        if archived != len(fleet.hosts) * keys // 2:
-            sys.exit(f"The vault has records of {archived} keys, which is not half of all keys.")
+        require_archived(vault, len(fleet.hosts) * keys // 2)
         if keys == 2:
             trial.setting.single = play(OURS, _PROVISION[AGAIN], {"keyops_hosts": "host1"}, False, trial.inventory)
         return trial
@@ -115,22 +111,7 @@ class Bench:
         if backend == "sqlite":
             return {"backend": backend, "path": str(folder / "vault.db")}
         assert self._cluster
-        cluster, name = self._cluster, folder.name.replace("_", "0")
-        server = {"backend": backend, "url": cluster.active().url, "ca_cert": str(cluster.ca_cert), "mount": name}
-        variables = {
-            "keyops_vault_admin": {**server, "token": cluster.root_token},
-            "keyops_vault_prefix": name,
-            "keyops_vault_duties": ["archiver"],
-            "keyops_vault_agents": [],
-            "keyops_vault_audit": False,
-        }
-        play(OURS, "keyops.lifecycle.vault", variables, inventory=Fleet("1").write_inventory(folder, {}))
-        role = f"auth/approle/role/{name}-archiver"
-        login = {
-            "role_id": cluster.root("GET", f"{role}/role-id")["data"]["role_id"],
-            "secret_id": cluster.root("POST", f"{role}/secret-id", {})["data"]["secret_id"],
-        }
-        return {**server, **login, "auth_method": "approle", "validate_certs": True, "connections": 16, "timeout": 60}
+        return create_mount(self._cluster, folder)
 
 
 def _start_trials(bench: Bench, options: argparse.Namespace) -> list[Trial]:

@@ -1,0 +1,116 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The tables of the production benchmark in Markdown, and its goals. Each figure is the median of the rounds."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from statistics import median
+from typing import NamedTuple
+
+import goals
+
+#: The runs in the order of their execution, with their titles.
+RUNS = {
+    "ping": "ping",
+    "first": "first `provision`",
+    "rerun": "re-run",
+    "idle": "`rotate`, nothing due",
+    "archive": "`archive`, nothing to do",
+    "due": "`rotate`, all due",
+}
+#: The largest fraction of the peer's CPU time for one more host, and the most requests for each host.
+_GOALS = {"first": (0.7, 80), "rerun": (0.3, 40), "due": (1.0, 150)}
+_MANY_WRITERS, _REQUESTS_PER_EVENT = 50, 4
+
+
+class Cost(NamedTuple):
+    """A play's wall time and the controller's CPU time in seconds, and its HTTP requests to the vault."""
+
+    wall: float
+    cpu: float
+    requests: float
+
+
+class Costs:
+    """The plays of one side."""
+
+    def __init__(self) -> None:
+        self.rounds: dict[tuple[str, int], list[Cost]] = defaultdict(list)
+
+    def find_median(self, run: str, hosts: int) -> Cost | None:
+        rounds = self.rounds.get((run, hosts))
+        return Cost(*map(median, zip(*rounds))) if rounds else None
+
+    def find_increment(self, run: str, sizes: list[int]) -> Cost | None:
+        """Return the cost of one more host, from the smallest fleet to the largest."""
+        less, more = self.find_median(run, min(sizes)), self.find_median(run, max(sizes))
+        hosts = max(sizes) - min(sizes)
+        if not (less and more and hosts):
+            return None
+        return Cost(*((high - low) / hosts for low, high in zip(less, more)))
+
+
+def print_plays(ours: Costs, peer: Costs, sizes: list[int]) -> None:
+    """Print a table for each size and one for an additional host, and then the goals."""
+    for hosts in sizes:
+        _print_header(f"{hosts} hosts")
+        for run in RUNS:
+            _print_run(run, ours.find_median(run, hosts), peer.find_median(run, hosts), hosts)
+    if len(sizes) > 1:
+        _print_header("one more host")
+        for run in RUNS:
+            _print_run(run, ours.find_increment(run, sizes), peer.find_increment(run, sizes), 1)
+    print()
+    series = [[cost.cpu for cost in rounds] for side in (ours, peer) for rounds in side.rounds.values()]
+    spread = max((max(cpu) - min(cpu)) / median(cpu) for cpu in series)
+    if spread:
+        print(f"The CPU times of the rounds differ by up to {spread:.0%}.")
+    _print_goals(ours, peer, sizes)
+
+
+def print_events(requests_by_writers: dict[int, list[float]]) -> None:
+    print("\n| writers | requests for an event |\n|---|---|")
+    for writers, rounds in requests_by_writers.items():
+        print(f"| {writers} | {median(rounds):.1f} |")
+    print()
+    if _MANY_WRITERS in requests_by_writers:
+        requests = median(requests_by_writers[_MANY_WRITERS])
+        goals.tell_most(f"requests for an event with {_MANY_WRITERS} writers", requests, _REQUESTS_PER_EVENT)
+
+
+def _print_header(title: str) -> None:
+    print(f"\n| {title} | wall time | peer's | controller's CPU time | peer's | CPU ratio | requests for each host |")
+    print("|---" * 7 + "|")
+
+
+def _print_run(run: str, ours: Cost | None, peer: Cost | None, hosts: int) -> None:
+    if ours is None:
+        return
+    cells = (
+        RUNS[run],
+        f"{ours.wall:.2f} s",
+        f"{peer.wall:.2f} s" if peer else "",
+        f"{ours.cpu:.2f} s",
+        f"{peer.cpu:.2f} s" if peer else "",
+        f"{ours.cpu / peer.cpu:.2f}" if peer else "",
+        f"{ours.requests / hosts:.0f}",
+    )
+    print(f"| {' | '.join(cells)} |")
+
+
+def _print_goals(ours: Costs, peer: Costs, sizes: list[int]) -> None:
+    hosts = max(sizes)
+    for run, (fraction, requests) in _GOALS.items():
+        own, other = ours.find_increment(run, sizes), peer.find_increment(run, sizes)
+        if own and other:
+            goals.tell_most(f"{RUNS[run]}: CPU time for one more host, of the peer's", own.cpu / other.cpu, fraction)
+        if cost := ours.find_median(run, hosts):
+            goals.tell_most(f"{RUNS[run]}: requests for each of {hosts} hosts", cost.requests / hosts, requests)
+    rerun = ours.find_median("rerun", hosts)
+    for run in ("idle", "archive"):
+        cost = ours.find_median(run, hosts)
+        if cost and rerun:
+            goals.tell_most(f"{RUNS[run]}: CPU time for {hosts} hosts, of a re-run's", cost.cpu / rerun.cpu, 1)
