@@ -10,6 +10,7 @@ pytest import the installed wheel instead of the checkout.
 
 from __future__ import annotations
 
+import ctypes
 import importlib.metadata
 import os
 import shutil
@@ -44,6 +45,12 @@ def run(home: Path, *arguments: str | Path, typed: Sequence[str] = (), status: i
     assert done.returncode == status, output
     assert "Traceback" not in output
     return output
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _desktop() -> None:
+    """Start Wine's desktop process. If keyops-agent.exe started it, it would keep that program's pipes open."""
+    ctypes.WinDLL("user32").GetDesktopWindow()
 
 
 @pytest.fixture(scope="module")
@@ -107,3 +114,10 @@ def test_a_recorded_letter_is_answered_when_it_is_dropped_on_the_program(tmp_pat
 
     (reply,) = letter.parent.glob("*.reply.txt")
     assert armour.join_parts(armour.read_parts(armour.REPLY, str(reply))).objects
+
+
+def test_a_library_that_is_not_for_cards_is_loaded_and_refused(tmp_path: Path) -> None:
+    library = Path(os.environ["SYSTEMROOT"], "system32/version.dll").as_posix()
+    uri = f"pkcs11:token=card;object=signing?module-path={library}"
+    output = run(tmp_path, "enrol", NAME, "--key", "signing", uri, status=1)
+    assert "is not a PKCS#11 library" in output
