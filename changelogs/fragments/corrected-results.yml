@@ -44,3 +44,6 @@ breaking_changes:
   - >-
     status - passed after a ``merge`` during a known rollback had left bans in the copy, so stolen keys counted as valid. It now fails until ``merge``
     restores them, or dismisses them with ``keyops_dismiss_bans``.
+  - >-
+    tokens - a decryption key could never be archived if its token wraps keys but cannot copy them. As on other tokens that wrap, a new one is now
+    extractable, unless its item has ``archive: false`` (in private_key, ``archive: never``).

@@ -12,9 +12,6 @@ minor_changes:
     ``allowed``. The audit reports such keys (KL051, info). For any other signing key, the option causes a warning. So does a new CA key that the
     backup cannot include, as on a YubiHSM 2.
   - >-
-    tokens - keys are archived from, and recovered into, a token that wraps keys but cannot copy them. As on other tokens that wrap, a new decryption
-    key there is extractable unless its item has ``archive: false`` (in private_key, ``archive: never``).
-  - >-
     hsm_info - ``rehearse`` takes test keys through generation, a CSR, rotation, archiving and recovery on your own device, and reports what works and
     with which options.
 bugfixes:
