@@ -20,7 +20,7 @@ import stat
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform, _sync_points
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
 
@@ -92,6 +92,7 @@ def lock_directories(directories: Sequence[int]) -> None:
         raise FileError("another process holds the lock on the key directory; try again later")
 
 
+@_sync_points.afterwards()
 def _retry_until_timeout(attempt: Callable[[], bool], timeout: float) -> bool:
     """Repeat ``attempt`` until it returns True or ``timeout`` seconds have passed, and return whether it succeeded."""
     deadline = time.monotonic() + timeout

@@ -45,6 +45,7 @@ from ansible.inventory.manager import split_host_pattern
 from ansible.plugins.action import ActionBase
 from ansible.plugins.lookup import inventory_hostnames
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown, HostError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output, sudo_settings
@@ -83,6 +84,7 @@ class ModuleRunner(ActionBase):
                 return {_UNEVALUATED: failure[1]}
             raise
 
+    @_sync_points.afterwards()
     def run_module(self, name: str, options: dict[str, Any], task_vars: dict[str, Any]) -> TaskResult:
         """Run a module on the task's host, and return its result without members that set facts or add hosts."""
         filtered: list[list[str]] = []
@@ -111,6 +113,7 @@ class ModuleRunner(ActionBase):
             raise HostError(f"the facts for the names in keyops_keys were not gathered: {result.get('msg')}")
         return host_output.read_facts(self._raw_output)
 
+    @_sync_points.afterwards()
     def run_action(self, name: str, options: dict[str, Any], task_vars: dict[str, Any]) -> TaskResult:
         """Run another action within this task, with the play's ``module_defaults`` for it, and return its result.
 

@@ -26,6 +26,7 @@ import tempfile
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyReferenceError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._logins import compute_digest
@@ -86,6 +87,7 @@ class RunMemory:
         """Hold the lock for a digest, which is one byte of the file. Its holder only waits for one call to a host."""
         offset = int(name[:12], 16)
         fcntl.lockf(self._descriptor, fcntl.LOCK_EX, 1, offset)
+        _sync_points.mark()
         try:
             yield
         finally:

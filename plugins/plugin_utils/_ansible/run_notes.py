@@ -11,6 +11,7 @@ If a note cannot be written, all notes count as absent from then on, so that the
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -38,6 +39,20 @@ def read(topic: str) -> set[str]:
         except ValueError:  # its writer was killed
             continue
     return texts
+
+
+def lock(topic: str) -> AbstractContextManager[None]:
+    """Return the lock under which one worker at a time reads a topic, and adds what is missing."""
+    return run_logins.get_memory().locked(_hash(topic))
+
+
+def claim(topic: str) -> bool:
+    """Return whether this is the run's first claim to some work, for which the other workers need not wait."""
+    with lock(topic):
+        if read(topic):
+            return False
+        add(topic, "claimed")
+    return True
 
 
 def select(topic: str, hosts: Sequence[str]) -> list[str]:

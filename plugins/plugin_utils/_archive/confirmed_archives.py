@@ -86,7 +86,8 @@ def _list_confirmed(vault: Vault, usable: Iterable[records.RevisionOrProblem]) -
         object_paths.extend(records.list_object_paths(revision))
 
     try:
-        objects = stored_shares.read(vault, object_paths)
+        objects = stored_shares.read(vault, object_paths[:1])  # alone, because a server refuses each path separately
+        objects.update(stored_shares.read(vault, set(object_paths) - objects.keys()))
     except VaultForbidden:
         # A vault policy that keeps archivers from reading these objects also keeps everyone from changing them.
         return list(records.list_intact(vault, candidates))

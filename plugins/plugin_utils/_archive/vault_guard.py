@@ -21,7 +21,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options, _vault_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options, _sync_points, _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongVault
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, paths, record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
@@ -63,7 +63,7 @@ class VaultGuard:
         and ``params`` the task's options.
         """
         self.warnings: list[str] = []
-        self._send = call
+        self._call = call
         self._host = host
         self._inventory = inventory
         self._locations = _list_locations(params)
@@ -83,9 +83,12 @@ class VaultGuard:
     def watch(self, vault: Vault) -> Mapping[str, str]:
         """Make the next module run on the host check that the host archived its keys in this vault, not another.
 
+        The vault caches its reads from now on, because the guard sees every call to the host.
+
         Returns:
             The IDs of the archived keys that the vault expects on the host, by path or PKCS#11 URI.
         """
+        vault.cache_reads()
         expected = location_notes.find_expected(vault, self._host)
         self._expected = expected
         self._unchecked_vault = vault
@@ -125,6 +128,10 @@ class VaultGuard:
         if not heads:  # the host has run the wrapped step
             return replace(reply, raw=returned)
         return self._send(step, relay, predicting, **option_overrides)
+
+    def _send(self, step: str | None, relay: object, predicting: bool, **option_overrides: object) -> AnyHostReply:
+        with _sync_points.afterwards():
+            return self._call(step, relay, predicting, **option_overrides)
 
     def _compare_heads(self, vault: Vault, heads: Sequence[Head], are_of_task: bool) -> None:
         """Raise WrongVault if the vault has none of these events, or only warn if they concern other keys."""
@@ -290,7 +297,7 @@ def _sample_archives(vault: Vault, key_ids: Sequence[str]) -> dict[str, list[str
     for key_id in key_ids:
         archives[key_id] = []
         record_paths = vault.list(paths.records_of(key_id), limit=_MAX_SAMPLED_REVISIONS)
-        for content in vault.read_ahead(record_paths).values():
+        for content in vault.read(record_paths).values():
             with contextlib.suppress(FormatError):  # the task reports objects that are not records
                 archives[key_id].append(record.parse(content).sealed_key)
     return archives

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
@@ -31,6 +32,7 @@ class IssuerReply:
     error_class: str = ""
 
 
+@_sync_points.afterwards()
 def submit(issuer: Mapping[str, Any], orders: Sequence[Order], context: IssuerContext) -> list[IssuerReply]:
     """Submit CSRs to the CA that ``issuer`` configures, and return the certificate or the error for each."""
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the issuer's key

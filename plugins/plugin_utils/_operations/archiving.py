@@ -56,7 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import (
     KeyJob,
@@ -371,10 +371,16 @@ def _record_locations(
     try:
         key_holders.record_holder(host.vault, host.name, revisions_by_key)
         if len(unchanged_ids) < len(located):  # a run that archives nothing stays cheap
-            key_holders.index_hosts(host.vault, host.all_names)
+            _index_hosts(host)
     except VaultForbidden:
         return [lost_keys.FORBIDDEN_WARNING]
     return lost_keys.record_locations(host.vault, host.name, key_ids_by_location, expected)
+
+
+def _index_hosts(host: ManagedHost) -> None:
+    """Have one worker of the run index the inventory's new hosts. If it fails, readers ask them until the next run."""
+    if run_notes.claim(f"index of {' '.join(host.all_names)} in {host.vault.address}"):
+        key_holders.index_hosts(host.vault, host.all_names)
 
 
 def _record_absent_agents(host: ManagedHost, settings: RecoveryGroupOptions, revisions: Iterable[Record] = ()) -> None:

@@ -389,7 +389,8 @@ def _record_issued_certificates(host: ManagedHost, plans: Sequence[CertificatePl
             known_certificates.append(known)
         if plan.new_certificate and plan.item["issuer_id"] and plan.csr and plan.csr.usage in NONSIGNING:
             issuer_ids[certificate.facts.der] = plan.item["issuer_id"]
-    key_notes.add_certificates(host.vault, known_certificates)
+    are_new = all(plan.refused_certificate is None for plan in plans)  # a refused one is found again by each run
+    key_notes.add_certificates(host.vault, known_certificates, are_new)
     issuer_notes.add(host.vault, issuer_ids)
 
 

@@ -305,7 +305,9 @@ def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
         banned = standing.find_banned(host.vault, key_ids.values())
         with host.log.refusals_recorded("provision", sorted(banned)):
             raise
-    return key_notes.warn_of_reappeared_keys(host.vault, host.name, key_ids)
+    created = {row["key"] for row in reply.results if row["action"] == "created"}
+    found = {key: key_id for key, key_id in key_ids.items() if key not in created}
+    return key_notes.warn_of_reappeared_keys(host.vault, host.name, found)
 
 
 def _refuse_unarchivable(job: Generation, expected: lost_keys.ExpectedKeys) -> None:

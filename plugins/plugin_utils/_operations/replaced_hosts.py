@@ -5,7 +5,7 @@
 """Warn a new host that gets its own key where a former host had another key of the same owner.
 
 It is no refusal, because the other host may be alive in another inventory. The vault has no index by owner, so all
-records are read, but only for a host's first archive with an owner other than itself. Later hosts reuse the result.
+records are read, but only for a host's first archive with an owner other than itself. One worker does it for the run.
 """
 
 from __future__ import annotations
@@ -50,12 +50,13 @@ def list_warnings(host: ManagedHost, decisions: Sequence[ArchiveDecision]) -> li
 def _find_former_hosts(host: ManagedHost, owners: Iterable[str]) -> set[str]:
     """Return the hosts outside the inventory that have archived keys for these owners."""
     topic = f"former hosts in {host.vault.address}"
-    if run_notes.read(topic):
-        return {name for owner in owners for name in run_notes.read(f"{topic} of {owner}")}
+    with run_notes.lock(topic):
+        if run_notes.read(topic):
+            return {name for owner in owners for name in run_notes.read(f"{topic} of {owner}")}
 
-    index = differences.index_former_hosts(records.iterate_all_valid(host.vault), [host.name, *host.all_names])
-    for owner, names in index.items():
-        for name in names:
-            run_notes.add(f"{topic} of {owner}", name)
-    run_notes.add(topic, "complete")
+        index = differences.index_former_hosts(records.iterate_all_valid(host.vault), [host.name, *host.all_names])
+        for owner, names in index.items():
+            for name in names:
+                run_notes.add(f"{topic} of {owner}", name)
+        run_notes.add(topic, "complete")
     return {name for owner in owners for name in index.get(owner, ())}

@@ -52,7 +52,8 @@ class PassObservations:
             warnings = observed_keys.update(vault, host, change)
         else:  # the role certify only installs certificates
             new = {key: text for key, text in self.certificates.items() if key in certified}
-            warnings = observed_certificates.record_new_certificates(vault, host, new)
+            in_use = {key: text for key, text in new.items() if not KeyLocation.parse(key).is_successor}
+            warnings = observed_certificates.record_new_certificates(vault, host, in_use)
         issuers = {str(item["key"]): item["issuer"] for item in self.params["certify"] if item["key"] in certified}
         return warnings + issuer_upkeep.record_dates(issuers, vault, playbook_dir)
 

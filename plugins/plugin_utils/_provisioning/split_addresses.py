@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Va
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, holders, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
@@ -64,9 +65,10 @@ def warn(context: Context, items: Iterable[Mapping[str, object]]) -> list[str]:
     """Add a host to the index, and return a warning for each address for which another host has other keys.
 
     Args:
-        items: The options of the task's keys. A host with only signing keys costs no access to the vault.
+        items: The options of the task's keys. Signing keys and successors cost no access to the vault.
     """
-    if not any(item["certificate"] and item.get("usage") not in usages.SIGNING for item in items):
+    in_use = [item for item in items if not (item["key"] and KeyLocation.parse(str(item["key"])).is_successor)]
+    if not any(item["certificate"] and item.get("usage") not in usages.SIGNING for item in in_use):
         return []
     try:
         recorded = observed_keys.read_all(context.vault, [context.host])[context.host]

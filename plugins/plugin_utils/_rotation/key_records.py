@@ -28,7 +28,7 @@ class KeyRecords:
         ban_times: By key ID, when the key was banned as compromised.
         fresh_successors: The IDs of banned keys on shared HSMs, each with that of a successor from after the ban.
         departed_successors: The IDs of the successors that were generated for a person who has left.
-        registered: The IDs of the keys in the signing register.
+        registered: The IDs of the keys in the signing register, except those that an archive record dates.
     """
 
     generation_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
@@ -51,19 +51,22 @@ def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) 
     if vault is None or not sealed_keys:
         return KeyRecords()
 
-    revisions = records.read_revisions(vault, sealed_keys)
-    register_entries = vault.read(paths.signing_key(key_id) for key_id in sealed_keys)
-    generation_times = {}
-    for key_id, sealed_key in sealed_keys.items():
-        recorded_time = _find_archived_time(revisions[key_id], host, sealed_key)
-        if recorded_time is None:
-            recorded_time = _read_registered_time(register_entries.get(paths.signing_key(key_id)))
-        if recorded_time:
-            generation_times[key_id] = recorded_time
+    first_revisions = records.read_first_revisions(vault, sealed_keys)
+    generation_times = _find_archived_times(
+        {key_id: [first] for key_id, first in first_revisions.items()}, host, sealed_keys
+    )
+    later_revisions = records.read_revisions(vault, first_revisions.keys() - generation_times.keys())
+    generation_times.update(_find_archived_times(later_revisions, host, sealed_keys))
 
-    archived = frozenset(key_id for key_id, series in revisions.items() if series)
-    registered = frozenset(key_id for key_id in sealed_keys if paths.signing_key(key_id) in register_entries)
-    return KeyRecords(generation_times, archived, standing.read_ban_times(vault, sealed_keys), registered=registered)
+    undated = {paths.signing_key(key_id): key_id for key_id in sealed_keys if key_id not in generation_times}
+    register_entries = {undated[path]: entry for path, entry in vault.read(undated).items()}
+    for key_id, entry in register_entries.items():
+        registered_time = _read_registered_time(entry)
+        if registered_time:
+            generation_times[key_id] = registered_time
+
+    ban_times = standing.read_ban_times(vault, sealed_keys)
+    return KeyRecords(generation_times, frozenset(first_revisions), ban_times, registered=frozenset(register_entries))
 
 
 def read_first_time(vault: Vault, key_id: str) -> datetime.datetime | None:
@@ -75,14 +78,18 @@ def read_first_time(vault: Vault, key_id: str) -> datetime.datetime | None:
     return _read_registered_time(vault.read([path]).get(path))
 
 
-def _find_archived_time(
-    revisions: Iterable[records.RevisionOrProblem], host: str, sealed_key: str | None
-) -> datetime.datetime | None:
-    """Return the creation time of this host's first revision with this sealed key. Anybody can add a later one."""
-    for revision in revisions:
-        if isinstance(revision, Record) and revision.host == host and revision.sealed_key == sealed_key:
-            return times.parse(revision.created)
-    return None
+def _find_archived_times(
+    revisions_by_key: Mapping[str, Iterable[records.RevisionOrProblem]],
+    host: str,
+    sealed_keys: Mapping[str, str | None],
+) -> dict[str, datetime.datetime]:
+    """Return, by key ID, the time of this host's first revision with its sealed key. Anybody can add a later one."""
+    archived_times: dict[str, datetime.datetime] = {}
+    for key_id, revisions in revisions_by_key.items():
+        for revision in records.list_valid(revisions):
+            if revision.host == host and revision.sealed_key == sealed_keys[key_id]:
+                archived_times.setdefault(key_id, times.parse(revision.created))
+    return archived_times
 
 
 def _read_registered_time(entry: bytes | None) -> datetime.datetime | None:

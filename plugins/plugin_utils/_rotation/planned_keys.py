@@ -109,7 +109,7 @@ class PlannedKey:
 
     Attributes:
         has_record: Whether the vault has an archive record of the key.
-        is_registered: Whether the key is in the signing register.
+        is_registered: For a key without a record, whether it is in the signing register.
     """
 
     inspected: InspectedKey
@@ -191,7 +191,7 @@ def plan_all(
     is_issuer: Callable[[str], bool],
 ) -> list[PlannedKey]:
     """Read the vault's facts about a host's keys, and plan each key."""
-    records = key_records.read(vault, host, _list_sealed_keys(keys))
+    records = key_records.read(vault, host, _list_sealed_keys(keys, criteria))
     records = _add_fresh_successors(records, keys, vault)
     records = _add_departed_successors(records, keys, vault)
     keys = [replace(key, sharers=_omit_declared(key, key.sharers, read_shared_keys)) for key in keys]
@@ -323,13 +323,14 @@ def _add_noted_issuers(keys: Sequence[InspectedKey], vault: Vault | None) -> Seq
     return [replace(key, noted_issuer_id=by_key.get(key.row["key"])) for key in keys]
 
 
-def _list_sealed_keys(keys: Sequence[InspectedKey]) -> dict[str, str | None]:
-    """Return, for the ID of each key, successor and predecessor, the sealed key that the host's receipt names."""
+def _list_sealed_keys(keys: Sequence[InspectedKey], criteria: Criteria) -> dict[str, str | None]:
+    """Return, for the ID of each key whose records affect a plan, the sealed key that the host's receipt names."""
     sealed_keys = {}
     for key in keys:
         row = key.row
         for old in row["old"]:
-            sealed_keys[old["key_id"]] = old["archived"]
+            if predecessor_plans.depends_on_records(old, row, criteria):
+                sealed_keys[old["key_id"]] = old["archived"]
         if row["next_key_id"]:
             sealed_keys[row["next_key_id"]] = row["next_archived"]
         if row["key_id"]:

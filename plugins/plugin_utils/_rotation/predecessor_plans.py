@@ -45,6 +45,13 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
     return planned
 
 
+def depends_on_records(old: PredecessorRow, row: InspectionRow, criteria: Criteria) -> bool:
+    """Return whether the rules in this file need the vault's records of a predecessor."""
+    if old["signs"] or old["is_ca"]:
+        return True
+    return bool(criteria.policy and criteria.policy.get_rules(row["usage"]).get("recipient_usage_period"))
+
+
 def is_expendable(item: KeyItem, signs: bool) -> bool:
     """Return whether an item accepts the permanent loss of a predecessor; ``signs`` is whether that has only signed."""
     if item["old_keys"] == "expendable":

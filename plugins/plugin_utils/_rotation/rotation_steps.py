@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, generation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     kept_predecessors,
@@ -70,7 +71,7 @@ def _needs_switch(state: RotationState, key: PlannedKey) -> bool:
 
 
 def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> list[Any]:
-    """Return the items of key_archive for the keys whose new certificate this task has not itself recorded.
+    """Return the items of key_archive for the keys whose new certificate this run has not itself recorded.
 
     The declared algorithm and usage may have changed since an earlier run activated a key.
     """
@@ -79,10 +80,21 @@ def _list_unrecorded(state: RotationState, planned: Sequence[PlannedKey]) -> lis
     new_algorithms = {}
     for key in planned:
         was_installed = key.key in state.prepared and state.items.get_issuer(key.key) is not None
-        if state.items.rotated[key.key]["certificate"] and not was_installed:
+        if state.items.rotated[key.key]["certificate"] and not (was_installed or _has_recorded_certificate(state, key)):
             is_active = key.plan.step is NextStep.FINISH
             new_algorithms[key.key] = key.row["algorithm"] if is_active else key.row["next_algorithm"]
     return state.items.list_archive_items(new_algorithms)
+
+
+def _has_recorded_certificate(state: RotationState, key: PlannedKey) -> bool:
+    """Return whether an earlier task of this run has generated a key's successor, and archived its certificate."""
+    row = key.row
+    key_id = row["next_key_id"] or ""
+    if state.host.vault is None or key_id not in state.progress.fresh_key_ids or "verdict" not in row:
+        return False
+    revisions = records.read_valid(state.host.vault, [key_id])[key_id]
+    own = [revision for revision in revisions if revision.sealed_key == row["next_archived"]]
+    return any(revision.host == state.host.name and row["verdict"].der in revision.certificates for revision in own)
 
 
 def record_certificates(state: RotationState, items: Sequence[Any]) -> None:

@@ -262,7 +262,8 @@ def _select_irreversible(job: Switching, rows: Sequence[protocol.Row], revisions
     The vault notes the others as replaced only when they are finished. A note is permanent, and a restored key that
     had one would be reported as having reappeared.
     """
-    banned = standing.find_banned(job.host.vault, [row["old_key_id"] for row in rows])
+    unarchived_ids = [row["old_key_id"] for row in rows if not revisions.get(row["old_key_id"] or "")]
+    banned = standing.find_banned(job.host.vault, unarchived_ids)
     locations = _locate_keys(job)
     irreversible = []
     for row in rows:

@@ -27,8 +27,10 @@ from contextlib import contextmanager
 from functools import cached_property
 from types import TracebackType
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNameError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.evidence import RollbackEvidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.read_cache import ReadCache
 
 #: A top-level prefix and one to four segments. Without dots or upper case, a name means the same in every backend.
 _PATH = re.compile(r"[a-z]{1,32}(?:/[0-9a-z]{1,64}){1,4}")
@@ -55,13 +57,16 @@ class Vault(ABC):
     """
 
     address = ""
-    #: The objects that ``read_ahead`` has fetched and ``read`` has not returned yet.
-    _prefetched: dict[str, bytes] | None = None
+    _cache: ReadCache | None = None
 
     @cached_property
     def evidence(self) -> RollbackEvidence:
         """The task's evidence of a rollback. It belongs to the open vault, so that no check can omit it."""
         return RollbackEvidence()
+
+    def cache_reads(self) -> None:
+        """Answer repeated questions from memory until the vault is closed, by the rules of read_cache.py."""
+        self._cache = ReadCache()
 
     def create(self, objects: Mapping[str, bytes]) -> frozenset[str]:
         """Store a batch of objects durably, and return the paths that were newly created.
@@ -76,41 +81,29 @@ class Vault(ABC):
         sorted_paths = _validate_paths(objects)
         if not sorted_paths:
             return frozenset()
-        return self._create({path: objects[path] for path in sorted_paths})
+        sorted_objects = {path: objects[path] for path in sorted_paths}
+        with _sync_points.afterwards():
+            if self._cache:
+                return self._cache.create(sorted_objects, self._create)
+            return self._create(sorted_objects)
 
     def exists(self, paths: Iterable[str]) -> frozenset[str]:
         """Return the given paths whose objects exist. A destroyed object does not exist."""
         sorted_paths = _validate_paths(paths)
         if not sorted_paths:
             return frozenset()
+        if self._cache:
+            return self._cache.exists(sorted_paths, self._exists)
         return self._exists(sorted_paths)
 
     def read(self, paths: Iterable[str]) -> dict[str, bytes]:
         """Return the contents of the given objects by path, omitting objects that do not exist."""
-        unread = _validate_paths(paths)
-
-        prefetched = {}
-        if self._prefetched:
-            for path in unread:
-                if path in self._prefetched:
-                    prefetched[path] = self._prefetched.pop(path)
-            unread = [path for path in unread if path not in prefetched]
-
-        if not unread:
-            return prefetched
-        contents = self._read(unread)
-        if prefetched:
-            return {**prefetched, **contents}
-        return contents
-
-    def read_ahead(self, paths: Iterable[str]) -> dict[str, bytes]:
-        """Return the contents of objects by path, and keep each in memory for its next ``read``.
-
-        Use this only for objects that are never destroyed.
-        """
-        contents = self.read(paths)
-        self._prefetched = dict(contents)
-        return contents
+        sorted_paths = _validate_paths(paths)
+        if not sorted_paths:
+            return {}
+        if self._cache:
+            return self._cache.read(sorted_paths, self._read)
+        return self._read(sorted_paths)
 
     def list(self, prefix: str, after: str = "", limit: int | None = None) -> Paths:
         """Return the full paths under a prefix in byte order, including those of destroyed objects.
@@ -132,6 +125,8 @@ class Vault(ABC):
             if limit is None or len(page) < limit or len(names) >= limit:
                 break
             cursor = page[-1]
+        if self._cache:
+            self._cache.note_listed(names)
         return names[:limit]
 
     def list_invalid_names(self, prefix: str, limit: int = 100) -> Paths:
@@ -151,7 +146,11 @@ class Vault(ABC):
         Call this only for objects whose destruction was approved under dual control.
         """
         sorted_paths = _validate_paths(paths)
-        if sorted_paths:
+        if not sorted_paths:
+            return
+        if self._cache:
+            self._cache.clear()
+        with _sync_points.afterwards():
             self._destroy(sorted_paths)
 
     @contextmanager
@@ -185,7 +184,8 @@ class Vault(ABC):
 
     def release_memory(self) -> None:
         """Drop cached data. This is for long tasks that do not read the same objects again."""
-        return
+        if self._cache:
+            self._cache.clear()
 
     def warnings(self) -> Paths:
         """Return warnings about the vault's storage, such as an old server version, for every task to report.

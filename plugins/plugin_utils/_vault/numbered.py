@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 PathBuilder = Callable[[str, int], str]
 #: The number of large objects that are read in one call.
 _BATCH_SIZE = 4
-#: The most numbers of one series that are tried in one round. The first round tries one, and each round doubles that.
+#: The most numbers of one series that are tried in one round.
 _MAX_WINDOW = 64
 
 
@@ -41,8 +41,9 @@ def read(
     first_numbers = starts or {}
     series: dict[str, list[bytes]] = {name: [] for name in names}
     unfinished = set(series)
-    window = 1
+    windows = _iterate_windows()
     while unfinished:
+        window = next(windows)
         paths_by_name = {}
         for name in unfinished:
             start = first_numbers.get(name, 1) + len(series[name])
@@ -55,8 +56,16 @@ def read(
                     unfinished.discard(name)
                     break
                 series[name].append(objects[path])
-        window = min(window * 2, _MAX_WINDOW)
     return series
+
+
+def _iterate_windows() -> Iterator[int]:
+    """Yield how many numbers each round tries. Most series are short, and each number past the end costs a request."""
+    tried = 0
+    while True:
+        window = min(max(tried // 4, 1), _MAX_WINDOW)
+        yield window
+        tried += window
 
 
 def find_ends(vault: Vault, path_of: PathBuilder, names: Iterable[str]) -> dict[str, int]:
@@ -191,8 +200,9 @@ def _find_first_free_numbers(vault: Vault, path_of: PathBuilder, starts: Mapping
     """Return, by name, the first number from ``starts[name]`` on with no vault object at ``path_of(name, number)``."""
     free: dict[str, int] = {}
     pending = dict(starts)
-    window = 1
+    windows = _iterate_windows()
     while pending:
+        window = next(windows)
         candidates = []
         for name, start in pending.items():
             for number in range(start, start + window):
@@ -207,5 +217,4 @@ def _find_first_free_numbers(vault: Vault, path_of: PathBuilder, starts: Mapping
             else:
                 next_starts[name] = start + window
         pending = next_starts
-        window = min(window * 2, _MAX_WINDOW)
     return free

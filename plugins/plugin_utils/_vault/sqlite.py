@@ -128,7 +128,8 @@ class SqliteVault(Vault):
         self._connection.close()
 
     def release_memory(self) -> None:
-        """Free SQLite's page cache."""
+        """Drop cached data, including SQLite's page cache."""
+        super().release_memory()
         self._run(lambda connection: connection.execute("PRAGMA shrink_memory"))
 
     def warnings(self) -> Paths:

@@ -77,8 +77,6 @@ def index_hosts(vault: Vault, hosts: Collection[str]) -> None:
         for host, expected in location_notes.find_expected_by_host(vault, batch).items():
             record_holder(vault, host, records.read_valid(vault, expected.values()))
 
-    # The other workers of the play have been doing the same, and one of them may have finished.
-    unindexed = sorted(_find_unindexed(vault, unindexed))
     for start in range(0, len(unindexed), _HOSTS_PER_LIST):
         _mark_as_indexed(vault, unindexed[start : start + _HOSTS_PER_LIST])
 

@@ -127,8 +127,12 @@ def decode_certificates(host: str, texts: object, key_ids: Collection[str | None
     return certificates
 
 
-def add_certificates(vault: Vault, certificates: Iterable[KnownCertificate]) -> None:
-    """Store certificates that were observed on hosts, unless the vault already has them."""
+def add_certificates(vault: Vault, certificates: Iterable[KnownCertificate], are_new: bool = False) -> None:
+    """Store certificates that were observed on hosts, unless the vault already has them.
+
+    Args:
+        are_new: They were just issued, so that looking them up first would save no write.
+    """
     certificates_by_path = {}
     for certificate in certificates:
         name = (
@@ -137,7 +141,9 @@ def add_certificates(vault: Vault, certificates: Iterable[KnownCertificate]) -> 
         )
         certificates_by_path[paths.known_certificate(name)] = certificate
 
-    new_paths = certificates_by_path.keys() - vault.exists(certificates_by_path)
+    new_paths = set(certificates_by_path)
+    if not are_new:
+        new_paths -= vault.exists(new_paths)
     objects = {}
     for path in new_paths:
         certificate = certificates_by_path[path]

@@ -178,8 +178,9 @@ def record_changes(vault: Vault, host: str, keys: Mapping[str, str], previous: M
     name = _hash_host_name(host)
     last_note = locations.last_note
     for encode in _build_note_encoders(host, changes):
-        numbers = numbered.add(vault, paths.key_locations, {name: encode}, start=last_note + 1)
-        last_note = numbers[name]
+        last_note += 1
+        if not vault.create({paths.key_locations(name, last_note): encode(last_note)}):
+            last_note = numbered.add(vault, paths.key_locations, {name: encode}, start=last_note)[name]
 
 
 def _summarize_if_due(vault: Vault, host: str, locations: _Locations) -> None:

@@ -14,7 +14,6 @@ from collections.abc import Collection, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _FORMAT = "keyops-managed/1"
@@ -27,7 +26,7 @@ def record(vault: Vault, host: str, certificate_paths: Mapping[str, str]) -> Non
     if not certificate_paths:
         return
     host_digest = notes.hash_host(host)
-    known = set(paging.walk_paths(vault, paths.managed_keys_of(host_digest)))
+    known = set(vault.list(paths.managed_keys_of(host_digest)))
     objects = {}
     for key, certificate in certificate_paths.items():
         path = paths.managed_key(host_digest, _hash(key) + _hash(certificate))
@@ -42,7 +41,7 @@ def find_undeclared(vault: Vault, host: str, declared: Collection[str]) -> dict[
     prefix = paths.managed_keys_of(notes.hash_host(host))
     declared_digests = {_hash(key) for key in declared}
     note_paths = []
-    for path in paging.walk_paths(vault, prefix):
+    for path in vault.list(prefix):
         if path.removeprefix(prefix)[:_DIGITS] not in declared_digests:
             note_paths.append(path)
 

@@ -74,6 +74,13 @@ def read_revisions(vault: Vault, key_ids: Iterable[str]) -> dict[str, tuple[Revi
     return revisions_by_key
 
 
+def read_first_revisions(vault: Vault, key_ids: Iterable[str]) -> dict[str, RevisionOrProblem]:
+    """Return revision 1 of each of these keys that has an archive record, by key ID."""
+    key_ids_by_path = {paths.record(key_id, 1): key_id for key_id in key_ids}
+    contents = {key_ids_by_path[path]: content for path, content in vault.read(key_ids_by_path).items()}
+    return {key_id: _parse_revision(key_id, 1, content) for key_id, content in contents.items()}
+
+
 def read_valid(vault: Vault, key_ids: Iterable[str]) -> ValidRevisions:
     """Return the valid revisions of each key's archive record, oldest first."""
     return {key_id: list_valid(series) for key_id, series in read_revisions(vault, key_ids).items()}
