@@ -19,9 +19,9 @@
     - name: Run the role, and summarize even after a failure
       block:
         - name: Archive
-          ansible.builtin.include_role:
+          ansible.builtin.import_role:
             name: keyops.lifecycle.archive
-          when: query('ansible.builtin.varnames', '^keyops_(keys|disks)$') | length > 0
+            rolespec_validate: false  # it would cost a task per host; the modules validate the variables that they use
       rescue:
         - name: Keep the failure
           ansible.builtin.import_tasks: tasks/keep_failure.yml

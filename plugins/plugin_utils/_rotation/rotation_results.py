@@ -193,7 +193,8 @@ def build_result(state: RotationState) -> TaskResult:
         errors[state.host.name] = build_error_row(OptionError(message))
     has_cards = bool(state.params["exports"] and result["switched"])
     has_sharers = bool(progress.shared) and state.params["previous"] is not None  # they read the progress
-    if needs_role or progress.crls or progress.dependants or has_cards or has_sharers or errors:
+    awaits_cas = bool(progress.crls or progress.crl_host or progress.dependants)
+    if needs_role or awaits_cas or has_cards or has_sharers or errors:
         result["progress"] = progress.dump()
     if errors:
         result.update(Failure.of_keys(errors).build_result())

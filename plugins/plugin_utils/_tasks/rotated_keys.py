@@ -57,6 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import de
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     ca_passes,
+    crl_hosts,
     kept_predecessors,
     offline_cas,
     rotation_observations,
@@ -112,6 +113,7 @@ def run(task: _Task, peers: Peers | None = None, declared: Sequence[Declaration]
 
     state.warnings += rotation_observations.record(state)
     state.warnings += provisioned_keys.compare_addresses(task, state.items.rotated.values())
+    crl_hosts.share_tasks(state, peers)
     result = rotation_results.build_result(state)
     # The playbook compromise updates these files itself, after its revocations.
     if not task.params["compromised"] and any(item.has_trust_files for item in declared):

@@ -2,42 +2,24 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
+# Even a skipped task costs time and a line of output per host, so tasks that only some hosts need are in rest.yml.
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
     strict: "{{ keyops_strict }}"
     only_if_strict: true
   run_once: true
 
-- name: Skip the keys that were delivered
-  ansible.builtin.include_role:
-    name: keyops.lifecycle.deliver
-    tasks_from: delivered.yml
-  when: keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool
-
-- name: Archive the keys, and those of the disks even after a failure
+- name: Archive
   block:
-    - name: Archive
+    - name: Process the keys
       ansible.builtin.import_tasks: archive.yml
+      when: not (__keyops_delivers | bool)
   always:
-    - name: Check and enrol the disk keys
-      keyops.lifecycle.disk_keys:
-        disks: "{{ __keyops_disks }}"
-        key_owner: "{{ keyops_key_owner }}"
-        recovery_groups: "{{ keyops_recovery_groups }}"
-        minimum_threshold: "{{ keyops_minimum_threshold }}"
-        vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
-        policy: "{{ keyops_policy | default(omit) }}"
-        state_dir: "{{ keyops_state_dir | default(omit) }}"
-      register: __keyops_archived_disks
-      when: __keyops_disks != []
+    - name: Run the steps that require further tasks
+      ansible.builtin.include_tasks: rest.yml
+      when: __keyops_delivers | bool or __keyops_archived is failed or __keyops_archived.error_class is defined or __keyops_disks != []
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:
   run_once: true
   when: not (keyops_strict | bool)
-
-- name: Fail if a key is lost
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with: "{{ [__keyops_archived] }}"
-  when: __keyops_archived.error_class | default('') == 'KeyLost'

@@ -6,3 +6,4 @@
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
 # keyops_disks without evaluating its credentials. Tasks read only this variable.
 __keyops_disks: "{{ lookup('keyops.lifecycle.declared_keys', disks=true) }}"
+__keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"

@@ -2,22 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Set __keyops_signed to the CA's reply for each CSR. With run_once, a failure of the first host would fail all hosts.
-- name: Note which CSRs wait for a CA
-  ansible.builtin.set_fact:
-    __keyops_at_cas: "{{ __keyops_waiting_rows | selectattr('batch') | list }}"
-
-- name: Choose one host for each CA
-  ansible.builtin.set_fact:
-    __keyops_batches: "{{ ansible_play_batch | keyops.lifecycle.ca_batches(hostvars, inventory_hostname) }}"
-    __keyops_batch_replies: {}
-
+# Set __keyops_replies for the CSRs in __keyops_at_cas. One host asks each CA; with run_once, its failure would fail all hosts.
 - name: Submit the CSRs of all hosts
   ansible.builtin.include_tasks: submit_batch.yml
-  loop: "{{ __keyops_batches | selectattr('requests') | list }}"
+  loop: "{{ ansible_play_batch | keyops.lifecycle.ca_batches(hostvars, inventory_hostname) }}"
   loop_control:
     loop_var: __keyops_batch
     label: "{{ __keyops_batch.requests | length }} CSRs"
+  when: __keyops_batch.requests | length > 0
+  register: __keyops_batches  # its items name the hosts that have asked
   vars:
     __keyops_ca: >-
       {{ (keyops_certify_keys | keyops.lifecycle.key_options('key_certificate', keyops_issuer)
@@ -25,13 +18,18 @@
 
 - name: Collect this host's replies
   ansible.builtin.set_fact:
-    __keyops_signed: >-
-      {%- set signed = {} -%}
-      {%- for batch in __keyops_batches -%}
-      {%- set led = hostvars[batch.leader]['__keyops_batch_replies'] -%}
+    __keyops_replies: >-
+      {%- set replies = {} -%}
+      {%- for batch in __keyops_batches.results | default([]) -%}
+      {%- set led = hostvars[batch['__keyops_batch'].leader]['__keyops_batch_replies'] -%}
       {%- for row in __keyops_at_cas if row.request in led -%}
-      {%- set dummy = signed.update({row.request: led[row.request]}) -%}
+      {%- set dummy = replies.update({row.request: led[row.request]}) -%}
       {%- endfor -%}
       {%- endfor -%}
-      {{ signed }}
+      {%- set rows = [] -%}
+      {%- for row in __keyops_at_cas -%}
+      {%- set reply = replies[row.request] -%}
+      {%- set dummy = rows.append({'key': row.key, 'certificate': row.certificate, 'reply': reply, 'is_issued': reply.issued is not none}) -%}
+      {%- endfor -%}
+      {{ rows }}
     __keyops_at_cas: []

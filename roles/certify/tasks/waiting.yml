@@ -2,40 +2,23 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# For the issuers that key_certificate cannot call itself. Takes __keyops_waiting_rows, its return value, and optionally
-# __keyops_recorded_keys, the items of key_archive whose records get the new certificates. Serves all keys that it can,
+# For the issuers that key_certificate cannot call itself. Takes __keyops_waiting_rows, its return value. With __keyops_updates_records,
+# it also takes __keyops_recorded_keys, the items of key_archive whose records get the new certificates. Serves all keys that it can,
 # and then fails once. __keyops_certify_problems has the cause for each key that has failed.
-- name: Clear the problems of an earlier run of the role
+- name: Note which CSRs wait for a CA
   ansible.builtin.set_fact:
-    __keyops_certify_problems: {}
-    __keyops_certify_class: ""  # of the first module that has failed
-  when: __keyops_ca_round | default(0) == 0  # provision includes this file once for each level of CAs
+    __keyops_at_cas: "{{ __keyops_waiting_rows | selectattr('batch') | list }}"
+    __keyops_batch_replies: {}
+    # provision includes this file once for each level of CAs. The first clears the problems of an earlier run of the role.
+    __keyops_certify_problems: "{{ __keyops_certify_problems if __keyops_ca_round | default(0) else {} }}"
+    __keyops_certify_class: "{{ __keyops_certify_class if __keyops_ca_round | default(0) else '' }}"  # of the first module that has failed
 
 - name: Submit the CSRs of all hosts in one batch per CA
-  ansible.builtin.include_tasks: batches.yml
-  when: __keyops_waiting_rows | selectattr('batch') | length > 0
+  ansible.builtin.import_tasks: batches.yml
 
-# Loop over indexes: Ansible passes the items of a loop to callbacks, and an issuer may have a passphrase.
-- name: Get the certificates of each issuer
-  ansible.builtin.include_tasks: issue.yml
-  loop: "{{ range(__keyops_issuers | length) | list }}"
-  loop_control:
-    loop_var: __keyops_issuer_number
-  vars:
-    __keyops_current_issuer: "{{ __keyops_issuers[__keyops_issuer_number] }}"
-  when: __keyops_uncertified | length > 0
+- name: Install the CAs' certificates
+  ansible.builtin.import_tasks: install.yml
 
-- name: Fail for the keys that have a problem
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with:
-      - error_class: "{{ __keyops_certify_class or 'IssuerRefused' }}"
-        msg: >-
-          {%- for cause, problems in __keyops_certify_problems.items() | list | groupby('1') -%}
-          {%- set keys = problems | map('first') | list -%}
-          {{ '' if keys[0] in __keyops_certified | default([]) else 'No certificate for ' }}{{ keys | join(', ') }}:
-          {{ cause }}{{ '' if loop.last else '. ' }}{%- endfor -%}
-  when:
-    - __keyops_certify_problems | length > 0
-    - __keyops_defers_failure is undefined  # rotate fails at its own end
-    - not (__keyops_has_next_round | default(false) | bool)
+- name: Ask the other issuers, and fail for the keys that have a problem
+  ansible.builtin.include_tasks: other_issuers.yml
+  when: __keyops_certify_problems | length > 0 or __keyops_waiting_rows | rejectattr('batch') | length > 0

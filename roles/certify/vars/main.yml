@@ -12,10 +12,8 @@ __keyops_uncertified: >-
   {%- set wanted = dict(certificates | map(attribute='certificate') | zip(certificates)) -%}
   {%- set found = __keyops_waiting_rows | selectattr('certificate', 'in', wanted) | list -%}
   {{ found | map(attribute='certificate') | map('extract', wanted) | zip(found) | list }}
-# The desired certificates among them that the issuer has returned, with its reply. The user's tasks leave that in a file.
-__keyops_obtained: >-
-  {{ __keyops_uncertified | map('first') | rejectattr('key', 'in', __keyops_certify_problems) | list if __keyops_current_issuer.kind == 'tasks'
-     else __keyops_uncertified | map('first') | zip(__keyops_issued.results | default([])) | map('combine') | selectattr('issued') | list }}
+# The replies that have a certificate.
+__keyops_obtained: "{{ __keyops_replies | selectattr('is_issued') | list }}"
 # The items of key_archive for those keys.
 __keyops_obtained_archives: >-
   {{ __keyops_recorded_keys | default([]) | selectattr('key', 'in', dict.fromkeys(__keyops_obtained | map(attribute='key'))) | list }}

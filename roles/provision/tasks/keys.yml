@@ -19,5 +19,5 @@
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_provisioned
   # A lost key fails the host at the end of rest.yml, where the message is not buried in the results.
-  failed_when: __keyops_provisioned is failed and not (__keyops_has_lost | bool)
+  failed_when: __keyops_provisioned is failed and __keyops_provisioned.error_class | default('') != 'KeyLost'
   when: __keyops_keys != [] or __keyops_disks != []  # the module refuses a value that is not a list

@@ -28,6 +28,7 @@
             keyops_certify_keys: "{{ __keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting_rows) }}"
             __keyops_waiting_rows: "{{ __keyops_waiting | selectattr('round', 'eq', __keyops_ca_round) | list }}"
             __keyops_has_next_round: "{{ __keyops_ca_round < __keyops_last_ca_round | int }}"
+            __keyops_updates_records: true
             __keyops_recorded_keys: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
           when: __keyops_waiting | length > 0
 

@@ -19,8 +19,8 @@ __keyops_has_items: "{{ __keyops_keys != [] or __keyops_disks != [] or keyops_to
 __keyops_is_unfinished: >-
   {{ (__keyops_provisioned is skipped and lookup('ansible.builtin.vars', '__keyops_has_items') | bool)
      or (__keyops_provisioned is failed and __keyops_provisioned is changed)
-     or __keyops_has_lost | bool or __keyops_waiting | length > 0 or __keyops_provisioned.unchecked_cas is defined
-     or __keyops_provisioned.has_trust_files is defined }}
+     or __keyops_provisioned.error_class | default('') == 'KeyLost' or __keyops_provisioned.certified.waiting | default([]) != []
+     or __keyops_provisioned.unchecked_cas is defined or __keyops_provisioned.has_trust_files is defined }}
 __keyops_delivers: "{{ keyops_exports | default([]) | length > 0 and keyops_remove_delivered | default(true) | bool }}"
 # The keys that the policy requires to be archived, but that would not be archived. The modules report an empty policy file and invalid items.
 __keyops_unarchived: >-

@@ -27,5 +27,5 @@
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: keyops_rotation
-  # A key's problem fails the host at the end of rest.yml, after the other keys.
+  # A key's problem fails the host at the end of after_cas.yml, after the other keys.
   failed_when: keyops_rotation is failed and keyops_rotation.progress is undefined

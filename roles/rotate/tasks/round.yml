@@ -4,30 +4,25 @@
 ---
 # One round: do what rotated_keys has asked for, and pass it the results. It evaluates every failure here.
 - name: Obtain the certificates that require further tasks
-  ansible.builtin.include_tasks: issuers.yml
+  ansible.builtin.include_role:
+    name: keyops.lifecycle.certify
+    tasks_from: waiting.yml
+  vars:
+    __keyops_waiting_rows: "{{ keyops_rotation.progress.requests.waiting }}"
+    # Without an issuer, the tasks that certify successors also renew certificates.
+    keyops_certify_keys: >-
+      {{ __keyops_keys | keyops.lifecycle.waiting_keys(
+           __keyops_waiting_rows, keyops_issuer or ({'tasks': keyops_rotation_certify} if keyops_rotation_certify is defined else {})) }}
+    __keyops_updates_records: true
+    __keyops_recorded_keys: >-
+      {{ __keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting_rows | map('combine', {'renew': false, 'replaces': none}) | list)
+         | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}
+    __keyops_defers_failure: true
   when: __keyops_requests.waiting | length > 0
 
-- name: Run the tasks of keyops_rotation_certify
-  ansible.builtin.include_tasks: certify.yml
-  loop: "{{ __keyops_requests.uncertified }}"
-  loop_control:
-    loop_var: __keyops_uncertified_key
-    label: "{{ __keyops_uncertified_key.key }}"
-
-- name: Bring the services up to date
-  ansible.builtin.include_role:
-    name: keyops.lifecycle.services
-    tasks_from: update.yml
-  vars:
-    __keyops_rotation_round: "{{ keyops_rotation.progress.requests }}"
-    __keyops_changed_keys: "{{ keyops_rotation.progress.requests.announced }}"
-  when: __keyops_requests.served | length > 0 and keyops_rotation.notification is undefined
-
-# The module returns a notification if it has notified the services itself, and one of them is down.
-- name: Note that a service has not come back, which stops later batches
-  ansible.builtin.set_fact:
-    __keyops_service_down: true
-  when: keyops_rotation.notification is defined
+- name: Run your tasks, and update the services
+  ansible.builtin.include_tasks: own_tasks.yml
+  when: (__keyops_requests.resumes and __keyops_requests.uncertified | length > 0) or __keyops_requests.served | length > 0
 
 - name: Continue
   ansible.builtin.include_tasks: resume.yml

@@ -10,6 +10,7 @@ __keyops_requests: "{{ keyops_rotation.progress.requests | default({'resumes': f
 __keyops_needs_pass: "{{ keyops_rotation.progress.needs_pass | default(false) }}"
 __keyops_waits_for_cas: >-
   {{ keyops_rotation.progress is defined and [] | keyops.lifecycle.waiting_keys([], progress=keyops_rotation.progress) | length > 0 }}
-__keyops_renews_crls: "{{ keyops_rotation.progress.crls | default(false) }}"
 __keyops_problems: >-
-  {{ ([keyops_rotation] if keyops_rotation.error_class is defined else []) + (__keyops_crl_problems if __keyops_renews_crls | bool else []) }}
+  {{ ([keyops_rotation] if keyops_rotation.error_class is defined else [])
+     + (hostvars[keyops_rotation.progress.crl_host].get('__keyops_crl_problems', []) if keyops_rotation.progress.crl_host | default(none) else [])
+     + (__keyops_crl_problems if keyops_rotation.progress.crls | default(false) else []) }}

@@ -244,7 +244,10 @@ class _Player:
         is_dynamic = "include" in action
         inclusions: dict[str, tuple[object, dict, list[str]]] = {}
         for host in hosts[:1] if task.get("run_once") else hosts:
-            for item in self._list_items(task, host, scope):
+            items = self._list_items(task, host, scope)
+            if "register" in task:
+                self.facts[host][task["register"]] = {"results": items}
+            for item in items:
                 variables = self._read_variables(host, replace(scope, parameters={**scope.parameters, **item}))
                 if not is_dynamic or variables.are_true(list(scope.conditions)):
                     target = variables.evaluate(task[action])

@@ -1,0 +1,39 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+- name: Skip the keys that were delivered
+  ansible.builtin.include_role:
+    name: keyops.lifecycle.deliver
+    tasks_from: delivered.yml
+  when: __keyops_delivers | bool and __keyops_keys != []
+
+- name: Archive the keys, and those of the disks even after a failure
+  block:
+    - name: Archive the keys that were not delivered
+      ansible.builtin.include_tasks: archive.yml  # a skipped import would overwrite the result
+      when: __keyops_delivers | bool
+  always:
+    - name: Count the changes of a failed task in the recap
+      ansible.builtin.debug:
+        msg: The task made changes before it failed.
+      changed_when: true
+      when: __keyops_archived.failed | default(false) and __keyops_archived.changed | default(false)
+
+    - name: Check and enrol the disk keys
+      keyops.lifecycle.disk_keys:
+        disks: "{{ __keyops_disks }}"
+        key_owner: "{{ keyops_key_owner }}"
+        recovery_groups: "{{ keyops_recovery_groups }}"
+        minimum_threshold: "{{ keyops_minimum_threshold }}"
+        vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
+        policy: "{{ keyops_policy | default(omit) }}"
+        state_dir: "{{ keyops_state_dir | default(omit) }}"
+      register: __keyops_archived_disks
+      when: __keyops_disks != []
+
+- name: Fail if a key is lost
+  keyops.lifecycle.inventory_check:
+  vars:
+    __keyops_fails_with: "{{ [__keyops_archived] }}"
+  when: __keyops_archived.error_class | default('') == 'KeyLost'
