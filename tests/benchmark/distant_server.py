@@ -28,8 +28,8 @@ ROUND_TRIP = 0.020
 _LOOPBACK = "127.0.0.1"
 _BACKLOG = 1024
 _CHUNK = 1 << 16
-#: How a connection ends when a worker exits.
-_DISCONNECTED = (ConnectionError, asyncio.IncompleteReadError)
+#: How a connection ends when a worker exits, or ignores that the server has closed an idle connection.
+_DISCONNECTED = (ConnectionError, TimeoutError, asyncio.IncompleteReadError)
 
 
 class DistantServer(Cluster):
