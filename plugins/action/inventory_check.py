@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
     evaluate,
     iterate_host_variables,
     list_command_playbooks,
+    load_template_plugins,
     read_host_variables,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -52,6 +53,12 @@ class ActionModule(LifecycleAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())
     _requires_connection = False
+
+    @classmethod
+    def prepare_worker(cls) -> None:
+        """Also load the plugins for later tasks, since the playbooks and roles start with this action."""
+        load_template_plugins()
+        super().prepare_worker()
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         """Check the inventory, unless a role of this collection has included this one and does it itself."""

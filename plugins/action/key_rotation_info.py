@@ -8,12 +8,9 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.modules.key_rotation_info import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import load_filters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_rotation_info import run
-
-load_filters()  # the role rotate uses one for each host
 
 
 class ActionModule(LifecycleAction):

@@ -17,7 +17,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import f
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
-    load_filters,
     read_registered,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
@@ -38,8 +37,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rot
 
 #: The variable in which the role rotate registers this module's result.
 _RESULT = "keyops_rotation"
-
-load_filters()  # the role rotate uses one for each host
 
 
 class ActionModule(LifecycleAction):

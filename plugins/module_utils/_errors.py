@@ -23,6 +23,11 @@ def record_missing_library(error: ImportError) -> None:
     _missing_libraries.append(error)
 
 
+def has_missing_libraries() -> bool:
+    """Return whether this process has recorded a failed import."""
+    return bool(_missing_libraries)
+
+
 def require_libraries() -> None:
     """Raise MissingLibrary, with installation instructions, if a library could not be imported."""
     if _missing_libraries:

@@ -13,6 +13,8 @@
 - ``_is_pipelining_enabled`` decides whether the module is piped to the host or written to a file there.
 - ``finalize_task_arg`` evaluates an option. Since ansible-core 2.19, an error there is printed three times, with the
   role's source code. An error from one of our filters or lookups is therefore converted to an ordinary task failure.
+- Strategies read an action's ``BYPASS_HOST_LOOP`` in the main process, before they fork the worker for a host. That is
+  where ``prepare_worker`` runs, and the plugin loaders are called. Only speed depends on it.
 - ``_included_path`` of a play shows that another playbook has imported it.
 - ``hostvars.raw_get`` returns a host's variables unevaluated, so that listing their names evaluates no value.
 - ``_task_fields``, ``_task`` and ``_result`` are how callbacks read a result before ansible-core 2.19.
@@ -30,8 +32,8 @@ from __future__ import annotations
 import atexit
 import contextlib
 import dataclasses
+import functools
 import gc
-import importlib
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -43,6 +45,7 @@ from ansible import context
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.inventory.manager import split_host_pattern
 from ansible.plugins.action import ActionBase
+from ansible.plugins.loader import filter_loader, lookup_loader, test_loader
 from ansible.plugins.lookup import inventory_hostnames
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
@@ -55,19 +58,44 @@ _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycl
 _UNEVALUATED = "__keyops_unevaluated"
 #: Where Ansible's script for a host ends its definitions, and starts to unpack and run the module.
 _START_OF_MAIN = b"\nif __name__ == "
+#: The lookups that the roles use for each host.
+_LOOKUPS = (
+    "ansible.builtin.varnames",
+    "ansible.builtin.vars",
+    "keyops.lifecycle.declared_keys",
+    "keyops.lifecycle.vault",
+)
 
 atexit.register(gc.freeze)  # skip garbage collection at exit; module_utils/_importing.py has the measurement
 # A full collection in a worker would visit, and thereby copy, all that it has inherited: 0.1 s for each task and host.
 os.register_at_fork(after_in_child=gc.freeze)
 
 
+class _BeforeWorker:
+    """A class attribute that is False, and calls the action's ``prepare_worker`` whenever it is read.
+
+    ``os.register_at_fork`` is no place for imports: Ansible holds a lock there, and a library that registers handlers
+    of its own would get only the call after the fork.
+    """
+
+    def __get__(self, _instance: object, action: type[ModuleRunner]) -> bool:
+        action.prepare_worker()
+        return False
+
+
 class ModuleRunner(ActionBase):
     """An action that pipes modules to hosts, and does not let a host's output affect the play."""
+
+    BYPASS_HOST_LOOP = _BeforeWorker()
 
     #: The warnings of each module output that was sanitized.
     _filtered: list[list[str]]
     #: The last module output as the host has sent it.
     _raw_output: Mapping[str, Any]
+
+    @classmethod
+    def prepare_worker(cls) -> None:
+        """In Ansible's main process, load what the next worker should inherit."""
 
     @classmethod
     def finalize_task_arg(cls, *args: Any, **kwargs: Any) -> Any:
@@ -299,14 +327,18 @@ def insert_importer(script: bytes) -> bytes:
     return script.replace(_START_OF_MAIN, statement.encode() + _START_OF_MAIN, 1)
 
 
-def load_filters() -> None:
-    """Import this collection's filters before Ansible forks its workers.
+@functools.cache
+def load_template_plugins() -> None:
+    """Load the filters, tests and lookups of the roles.
 
-    Ansible loads a task's action in its main process, and then forks a worker for each host. Filters that are not
-    loaded by then are all loaded by every worker that needs one, even for the condition of a skipped task.
+    To find one filter or test, Ansible loads all those of its collection. Unless the main process has done so, every
+    worker does, even for the condition of a skipped task.
     """
-    for path in (Path(__file__).parents[2] / "filter").glob("*.py"):
-        importlib.import_module(f"ansible_collections.keyops.lifecycle.plugins.filter.{path.stem}")
+    filter_loader.get("ansible.builtin.bool")
+    filter_loader.get("keyops.lifecycle.key_id")
+    test_loader.get("keyops.lifecycle.archivable")
+    for name in _LOOKUPS:
+        lookup_loader.get(name, class_only=True)
 
 
 def require_evaluated(options: Mapping[str, Any]) -> None:

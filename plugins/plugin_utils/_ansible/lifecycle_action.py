@@ -71,6 +71,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     validation,
     variable_names,
     vault_remedies,
+    worker_imports,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     ModuleRunner,
@@ -107,6 +108,8 @@ HostUnreachable = AnsibleConnectionFailure
 _FAILS_IF_UNREACHABLE = "__keyops_fails_if_unreachable"
 #: A play lists here the modules for which its playbook creates no key, directory or user.
 _STANDALONE_MODULES = "__keyops_standalone_modules"
+
+_imports = worker_imports.WorkerImports(worker_imports.list_modules())
 
 
 class Guard(Protocol):
@@ -204,6 +207,11 @@ class LifecycleAction(ModuleRunner):
         """
         return dict(task.send(None).raw)
 
+    @classmethod
+    def prepare_worker(cls) -> None:
+        """Import what earlier workers of this run had to import themselves."""
+        _imports.load()
+
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
         """Validate the options, open the vaults, run ``process``, and return the task's result or failure."""
         self._variables = task_vars or {}
@@ -211,6 +219,7 @@ class LifecycleAction(ModuleRunner):
         super().run(tmp, task_vars)
         try:
             with contextlib.ExitStack() as resources:
+                resources.callback(_imports.report)
                 require_evaluated(self._user_options)
                 require_libraries()
                 if self._requires_connection:

@@ -34,6 +34,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
@@ -407,9 +408,6 @@ def _add_further_keys(
     for predecessor in further:
         if predecessor["row"]["key"] in job.absent:
             continue
-        # Imported here: few runs have predecessors, and it would add about 30 ms to every run of provision.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
-
         current_item = job.items[predecessor["index"]]
         items.append(
             rotated_keys.build_predecessor_item(current_item, predecessor["row"]["key"], predecessor["certificate"])
