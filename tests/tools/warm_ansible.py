@@ -60,6 +60,9 @@ def start_play() -> None:
     token_cache = sys.modules.get(f"{_PLUGINS}.plugin_utils._vault.servers.token_cache")
     if token_cache:
         token_cache._cache_descriptor = token_cache._create_cache_file()
+    turns = sys.modules.get(f"{_PLUGINS}.plugin_utils._vault.servers.turns")
+    if turns:
+        turns._descriptor = turns._create_file()
     run_logins = sys.modules.get(f"{_PLUGINS}.plugin_utils._ansible.run_logins")
     if run_logins:
         run_logins._run = run_logins.RunMemory()

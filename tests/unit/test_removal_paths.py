@@ -230,7 +230,6 @@ SAFE = {
     "plugin_utils/_tasks/archive_status.py": {"_write": OWN_FORMAT},
     "plugin_utils/_vault/carried.py": {"open_request.save": OWN_NAME},
     "plugin_utils/_vault/named.py": {"NamedVault._destroy": PRIMITIVE},
-    "plugin_utils/_vault/servers/token_cache.py": {"_write": TEMPORARY},
 }
 
 #: By file and name, why a task that removes files cannot destroy the last copy of a decryption key.

@@ -30,6 +30,9 @@ def find_end(vault: Vault, start: int) -> int:
 
     An exponential search finds an upper bound, and the interval is then narrowed. Each query probes 8 to 16 names.
     """
+    if not _find_existing(vault, [start + 1]):
+        return start
+
     low, high = _find_bounds(vault, start)
     while True:
         low, high = _narrow_bounds(vault, low, high)

@@ -5,6 +5,8 @@
 """Append to and verify the event log, which is append-only and hash-chained, with one vault object per event.
 
 - A writer claims an event number by creating its object, so concurrent writers cannot fork the chain.
+- The workers of a run take turns, and hand on the last number. That is only a hint: a writer reads the event to which
+  it chains from the vault, so it leaves no gap in a log that was restored or replaced in the meantime.
 - Every event contains the digest of the previous object's bytes, whatever they are. An entry that does not verify is
   reported by ``verify``, and the chain continues over it. No object under ``events/`` can block other writers.
 - A vault that was migrated accepts no events about new keys (moved_vault.py).
@@ -37,6 +39,9 @@ CLAIM_TIMEOUT = 120.0
 #: destroyed, unless the server has just lost its leadership and returns stale data, which would break the chain.
 _STALE_PAUSES = (0, 0.1, 0.4, 1, 3)
 
+#: How many times a reader tries the next event before it searches for the end of the log.
+_STEPS_BEFORE_SEARCH = 4
+
 #: The maximum number of keys in one event; more keys are split over several events. Together with the next two limits,
 #: this keeps an event small enough for every vault backend.
 KEYS_PER_EVENT = 500
@@ -54,24 +59,23 @@ class _LastEvent:
     content: bytes | None = field(repr=False)
 
 
-#: By vault, the last event that this process has observed. A writer tries the next number without searching.
-_last_events: WeakKeyDictionary[Vault, _LastEvent] = WeakKeyDictionary()
+#: By vault, the number of the last event that this process has observed.
+_last_events: WeakKeyDictionary[Vault, int] = WeakKeyDictionary()
 
 
 def find_migration(vault: Vault) -> moved_vault.Migration | None:
     """Return where the vault was migrated to according to its event log, or None if it was not migrated."""
-    end = _find_last_event(vault, Head(0, ZEROS))
+    end = _read_last_event(vault)
     return moved_vault.detect_migration(vault, end.content)
 
 
 def require_not_migrated(vault: Vault) -> None:
     """Raise VaultMoved if the vault's content was moved to another vault, so that it accepts no new keys.
 
-    Call this before storing a key. It also caches the audit log's last event, to which the key's event will be chained.
+    Call this before storing a key.
     """
-    end = _refresh_last_event(vault, _last_events.get(vault))
+    end = _read_last_event(vault, _last_events.get(vault, 0))
     _raise_if_migrated(moved_vault.detect_migration(vault, end.content))
-    _cache_last_event(vault, end)
 
 
 def _raise_if_migrated(migration: moved_vault.Migration | None) -> None:
@@ -142,15 +146,14 @@ def append(
             event_statement.parse(data)  # never store an event that readers would reject
             return data
 
-        head = _store_next_event(vault, encode_event)
+        with vault.take_turn(paths.EVENTS):
+            head = _store_next_event(vault, encode_event)
     return head
 
 
 def read_head(vault: Vault) -> Head:
     """Return the number and digest of the last event in the vault's audit log, without verifying the log."""
-    end = _find_last_event(vault, Head(0, ZEROS))
-    _last_events[vault] = end
-    return end.head
+    return _read_last_event(vault).head
 
 
 def find_missing_heads(vault: Vault, heads: Iterable[Head]) -> list[Head]:
@@ -204,19 +207,12 @@ def _store_next_event(vault: Vault, encode_event: Callable[[_LastEvent], bytes])
         VaultUnavailable: No number could be claimed within ``CLAIM_TIMEOUT`` seconds.
     """
     deadline = clock.monotonic() + CLAIM_TIMEOUT
-    cached = _last_events.pop(vault, None)
-    if cached and cached.head.number >= vault.recall_end(paths.EVENTS):
-        end = cached
-    else:
-        end = _refresh_last_event(vault, cached)
-
-    # A cached end may be far out of date. Starting at 3 makes the first conflict trigger a search for the end.
-    first_attempt = 3 if cached else 0
-    for attempt in itertools.count(first_attempt):
+    end = _read_presumed_end(vault)
+    for attempt in itertools.count():
         data = encode_event(end)
         claimed = Head(end.head.number + 1, canonical.hash_bytes(data))
         if vault.create({paths.event(claimed.number): data}):
-            _cache_last_event(vault, _LastEvent(claimed, data))
+            _note_end(vault, claimed.number)
             return claimed
         if clock.monotonic() > deadline:
             raise VaultUnavailable(f"the event log was too busy for {CLAIM_TIMEOUT:.0f} seconds; run again")
@@ -228,34 +224,59 @@ def _store_next_event(vault: Vault, encode_event: Callable[[_LastEvent], bytes])
     raise AssertionError("unreachable")
 
 
-def _cache_last_event(vault: Vault, end: _LastEvent) -> None:
-    """Cache the log's last event in this process, and share its number with Ansible's other worker processes."""
-    _last_events[vault] = end
+def _note_end(vault: Vault, number: int) -> None:
+    """Note the number of the log's last event for this process, and for the other workers unless they are ahead."""
+    _last_events[vault] = number
+    if number > vault.recall_end(paths.EVENTS):
+        vault.share_end(paths.EVENTS, number)
+
+
+def _read_presumed_end(vault: Vault) -> _LastEvent:
+    """Read the latest event that any worker has observed. If it is not the last one, the next write reveals that."""
+    number = max(_last_events.get(vault, 0), vault.recall_end(paths.EVENTS))
+    if number:
+        content = vault.read([paths.event(number)]).get(paths.event(number))
+        if content is not None:
+            return _LastEvent(Head(number, canonical.hash_bytes(content)), content)
+    return _search_whole_log(vault)
+
+
+def _read_last_event(vault: Vault, observed: int = 0) -> _LastEvent:
+    """Find and read the log's last event, starting at the number that the caller or another worker has observed."""
+    end = _follow_log(vault, observed)
+    if end is None:
+        with vault.take_turn(paths.EVENTS):  # one worker searches for all
+            if not vault.recall_end(paths.EVENTS):
+                end = _search_whole_log(vault)
+    if end is None:
+        end = _follow_log(vault, 0) or _search_whole_log(vault)
+    _note_end(vault, end.head.number)
+    return end
+
+
+def _follow_log(vault: Vault, number: int) -> _LastEvent | None:
+    """Follow the log to its end from this number or a later shared one; return None if there is no such event."""
+    for _step in range(_STEPS_BEFORE_SEARCH):
+        number = max(number, vault.recall_end(paths.EVENTS))
+        if not number:
+            return None
+        objects = vault.read([paths.event(number), paths.event(number + 1)])
+        content = objects.get(paths.event(number))
+        if content is None:
+            return None
+
+        head = Head(number, canonical.hash_bytes(content))
+        if paths.event(number + 1) not in objects:
+            return _LastEvent(head, content)
+        number += 1
+    return _find_last_event(vault, head)
+
+
+def _search_whole_log(vault: Vault) -> _LastEvent:
+    """Find and read the last event without a hint, and replace the shared number, which may predate a restore."""
+    end = _find_last_event(vault, Head(0, ZEROS))
     vault.share_end(paths.EVENTS, end.head.number)
-
-
-def _refresh_last_event(vault: Vault, cached: _LastEvent | None) -> _LastEvent:
-    """Find and return the last event in the vault's audit log.
-
-    The search starts at the latest event that this process (``cached``, or None) or another Ansible worker has seen. If
-    there is none, or the vault no longer has it, the search starts at the beginning.
-    """
-    number = vault.recall_end(paths.EVENTS)
-    if cached:
-        number = max(number, cached.head.number)
-    if not number:
-        return _find_last_event(vault, Head(0, ZEROS))
-
-    objects = vault.read([paths.event(number), paths.event(number + 1)])
-    content = objects.get(paths.event(number))
-    if content is None:
-        return _find_last_event(vault, Head(0, ZEROS))
-
-    head = Head(number, canonical.hash_bytes(content))
-    has_successor = len(objects) > 1
-    if has_successor:
-        return _find_last_event(vault, head)
-    return _LastEvent(head, content)
+    return end
 
 
 def _find_last_event_after_conflict(vault: Vault, taken: Head, attempt: int) -> _LastEvent:

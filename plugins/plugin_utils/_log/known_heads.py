@@ -69,13 +69,20 @@ def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
         if binds_copies:
             _fsync_directory(directory)
 
-        stored = _list_head_files(directory, [scope])
-        older = {path: known for path, known in stored.items() if known.number < head.number}
-        if len(older) >= _MAX_OLD_HEADS:
-            lost = event_log.find_missing_heads(vault, older.values())
-            _remove(path for path, known in older.items() if known not in lost)
+        if _list_surplus_heads(directory, scope, head):
+            with vault.take_turn("known heads"):  # one worker reads their events, and the others find none left
+                surplus = _list_surplus_heads(directory, scope, head)
+                lost = event_log.find_missing_heads(vault, surplus.values())
+                _remove(path for path, known in surplus.items() if known not in lost)
     except OSError as error:
         raise _build_state_error(error) from error
+
+
+def _list_surplus_heads(directory: Path, scope: str, newest: Head) -> dict[Path, Head]:
+    """Return a scope's heads before ``newest`` by their files, if there are enough of them to clean up."""
+    stored = _list_head_files(directory, [scope])
+    older = {path: known for path, known in stored.items() if known.number < newest.number}
+    return older if len(older) >= _MAX_OLD_HEADS else {}
 
 
 def find_missing_heads(vault: Vault) -> list[Head]:

@@ -23,7 +23,7 @@ from __future__ import annotations
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cached_property
 from types import TracebackType
 
@@ -167,6 +167,19 @@ class Vault(ABC):
         Failures that only a write reveals, such as a full disk or a policy for one prefix, are not detected.
         """
         return
+
+    @contextmanager
+    def take_turn(self, name: str) -> Iterator[None]:
+        """Run a ``with`` block while the run's other workers wait for the turn of this name, to avoid conflicts.
+
+        It guarantees no exclusion: other controllers do not wait, and a slow worker loses its turn.
+        """
+        with self._take_turn(name):
+            yield
+
+    def _take_turn(self, name: str) -> AbstractContextManager[None]:
+        """Return the context of a turn. A backend overrides this if conflicts between writers are expensive."""
+        return nullcontext()
 
     def share_end(self, prefix: str, number: int) -> None:
         """Tell the play's other Ansible workers that the objects numbered 1, 2, ... under a prefix reach ``number``.

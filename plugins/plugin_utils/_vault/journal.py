@@ -13,7 +13,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import nullcontext
 from dataclasses import dataclass, field
+from itertools import count
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultError
@@ -83,18 +85,20 @@ def _read_until(vault: Vault, path_of: numbered.PathBuilder, ends: Mapping[str, 
 
 def update(vault: Vault, path_of: numbered.PathBuilder, name: str, revise: Callable[[Table], Entries]) -> None:
     """Replace a table's entries with what ``revise`` returns for it. Nothing is written if they are the same."""
-    table = read(vault, path_of, [name])[name]
-    while True:
-        notes = enumerate(_build_notes(table, revise(table)), start=table.last + 1)
-        for number, content in notes:
-            if not vault.create({path_of(name, number): content}):
-                break
-        else:
-            return
+    taken = 0
+    for attempt in count():
+        # Workers often store the same change, and their second attempts then write nothing. Only later ones wait.
+        with vault.take_turn(path_of(name, 1)) if attempt > 1 else nullcontext():
+            table = read(vault, path_of, [name])[name]
+            if table.last < taken:
+                raise VaultError(f"{path_of(name, taken)} was deleted; see docs/reference/vault.md to restore it")
 
-        table = read(vault, path_of, [name])[name]
-        if table.last < number:
-            raise VaultError(f"{path_of(name, number)} was deleted; see docs/reference/vault.md to restore it")
+            for number, content in enumerate(_build_notes(table, revise(table)), start=table.last + 1):
+                if not vault.create({path_of(name, number): content}):
+                    taken = number
+                    break
+            else:
+                return
 
 
 def _build_notes(table: Table, wanted: Entries) -> list[bytes]:

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import nullcontext
 from itertools import chain, count, takewhile
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DestroyedRefused
@@ -163,15 +164,17 @@ def add(
     assigned: dict[str, int] = {}
     destroyed: list[str] = []
     pending = dict.fromkeys(contents, start)
+    is_contended = False
     while pending:
-        numbers = _find_first_free_numbers(vault, path_of, pending)
-        names_by_path = {path_of(name, number): name for name, number in numbers.items()}
-        objects = {}
-        for path, name in names_by_path.items():
-            build_content = contents[name]
-            objects[path] = build_content(numbers[name])
+        with vault.take_turn(path_of(min(pending), 1)) if is_contended else nullcontext():
+            numbers = _find_first_free_numbers(vault, path_of, pending)
+            names_by_path = {path_of(name, number): name for name, number in numbers.items()}
+            objects = {}
+            for path, name in names_by_path.items():
+                build_content = contents[name]
+                objects[path] = build_content(numbers[name])
+            created = vault.create(objects)
 
-        created = vault.create(objects)
         for path in created:
             name = names_by_path[path]
             assigned[name] = numbers[name]
@@ -180,7 +183,8 @@ def add(
         existing = vault.exists(taken)
         destroyed += [path for path in taken if path not in existing]
 
-        # Another writer claimed these numbers first, so continue with the next ones.
+        # Another writer claimed these numbers first, so continue with the next ones, and take turns.
+        is_contended = True
         pending = {}
         for path in existing:
             name = names_by_path[path]

@@ -25,6 +25,7 @@ import re
 import secrets
 import time
 from collections.abc import Mapping
+from contextlib import AbstractContextManager
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -35,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultReadOnly,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_expiry, token_cache
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_expiry, token_cache, turns
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_listing import Listing
@@ -43,6 +44,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 
 #: The seconds to wait before each attempt to read an object that may have caused a refused ``create``.
 _STALE_READ_PAUSES = (0.0, 0.3, 1.0)
+#: The seconds after which a worker loses its turn. A turn takes a few HTTP requests.
+_STALL_TIMEOUT = 3.0
 
 
 class OpenBaoVault(Vault):
@@ -77,18 +80,22 @@ class OpenBaoVault(Vault):
         self._refuse_unless_writable("created")
         self._check_engine()
 
+    def _take_turn(self, name: str) -> AbstractContextManager[None]:
+        """Return the context in which the run's other workers do not have this turn at this vault."""
+        return turns.take(self._qualify(name), _STALL_TIMEOUT)
+
     def share_end(self, prefix: str, number: int) -> None:
         """Tell the play's other Ansible workers that the objects numbered 1, 2, ... below a prefix reach ``number``."""
-        if number > self.recall_end(prefix):
-            token_cache.set_value(self._build_last_number_key(prefix), number)
+        turns.set_number(self._qualify(prefix), number)
 
     def recall_end(self, prefix: str) -> int:
         """Return how far the objects numbered 1, 2, ... below a prefix reach, as an Ansible worker has cached, or 0."""
-        return token_cache.get_value(self._build_last_number_key(prefix)) or 0
+        return turns.get_number(self._qualify(prefix))
 
-    def _build_last_number_key(self, prefix: str) -> str:
-        """Return the cache key for the highest object number below a prefix."""
-        return f"{self._server.options.digest} {self._mount}/{prefix} end"
+    def _qualify(self, name: str) -> str:
+        """Return a name that differs between vaults, and is the same for all credentials of one."""
+        options = self._server.options
+        return json.dumps([options.url, options.namespace, options.mount, name])
 
     def warnings(self) -> Paths:
         """Return the warnings about the server's version, without sending an HTTP request."""

@@ -47,6 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
     Product,
     identify_product,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_tls import SharedContext
 
 # These libraries are loaded before Ansible forks (see open.py).
 try:
@@ -64,6 +65,10 @@ _TRANSIENT_STATUSES = frozenset({412, 429, 472, 473, 500, 502, 503, 504})
 _ENGINE_UPGRADE_ERRORS = ("Upgrading from non-versioned", "Waiting for the primary to upgrade from non-versioned")
 _INITIAL_RETRY_DELAY = 0.05
 _MAX_RETRY_DELAY = 3.0
+#: A TLS handshake takes the CPU time of about six HTTP requests, and most tasks send few. So a client starts with a few
+#: connections, and may open one more for each so many items of concurrent work.
+_INITIAL_CONNECTIONS = 4
+_ITEMS_PER_CONNECTION = 24
 
 
 class Server:
@@ -82,7 +87,10 @@ class Server:
         self.options = options
         self._product: Product | None = None
         self._idle_connections: list[Connection] = []
+        self._tls_context = SharedContext()
         self._thread_pool: ThreadPoolExecutor | None = None
+        self._thread_count = 0
+        self._concurrent_items = 0
         self._login_lock = threading.Lock()
         self._token = ""
         self._token_uses = 0
@@ -129,8 +137,14 @@ class Server:
         if len(item_list) < 2:
             return [function(item) for item in item_list]
 
-        if self._thread_pool is None:
-            self._thread_pool = ThreadPoolExecutor(self.options.connections, thread_name_prefix="vault")
+        self._concurrent_items += len(item_list)
+        useful = _INITIAL_CONNECTIONS + self._concurrent_items // _ITEMS_PER_CONNECTION
+        thread_count = min(useful, self.options.connections)
+        if self._thread_pool is None or thread_count > self._thread_count:
+            if self._thread_pool:
+                self._thread_pool.shutdown()
+            self._thread_pool = ThreadPoolExecutor(thread_count, thread_name_prefix="vault")
+            self._thread_count = thread_count
         return list(self._thread_pool.map(function, item_list))
 
     def request(
@@ -193,7 +207,11 @@ class Server:
 
             options = self.options
             if options.logs_in:
-                self._token = token_cache.get_shared_token(options.digest, self._request_token, rejected_token)
+                # A secret ID may allow only one login, so wait as long as a health check and a login can take.
+                stall_timeout = 2 * options.timeout
+                self._token = token_cache.get_shared_token(
+                    options.digest, self._request_token, rejected_token, stall_timeout
+                )
             else:
                 self._token = options.login.get("token", "")
             return self._token
@@ -259,7 +277,7 @@ class Server:
         try:
             connection = self._idle_connections.pop()
         except IndexError:
-            connection = Connection(self.options)
+            connection = Connection(self.options, self._tls_context)
         try:
             yield connection
         finally:

@@ -28,6 +28,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
     ServerOptions,
     is_loopback,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_tls import (
+    SharedContext,
+    SharedContextAdapter,
+)
 
 with suppress(ImportError):  # server.py reports that hvac is missing.
     import requests
@@ -81,10 +85,12 @@ def build_retry_response(reason: str) -> ServerResponse:
 class Connection:
     """An HTTP session that connects on first use, and again after ``close``. Deadlines are on the monotonic clock."""
 
-    def __init__(self, options: ServerOptions) -> None:
+    def __init__(self, options: ServerOptions, tls_context: SharedContext) -> None:
         """Prepare an HTTP session with a vault server. It connects on first use."""
         self._options = options
         self._session = _create_session(options)
+        self._session.mount("https://", SharedContextAdapter(tls_context))
+        self._proxies_by_url: dict[str, dict[str, str]] = {}
         self._active_url = ""
 
     def close(self) -> None:
@@ -198,6 +204,10 @@ class Connection:
         remaining = max(1.0, deadline - time.monotonic())
         timeouts = (_CONNECT_TIMEOUT, min(_READ_TIMEOUT, remaining))
 
+        if url not in self._proxies_by_url:
+            self._proxies_by_url[url] = _find_proxies(self._options, url)
+        request_args["proxies"] = self._proxies_by_url[url]
+
         # hvac replaces a session's verify=False with its own default.
         adapter = RawAdapter(url, session=self._session, verify=self._session.verify, allow_redirects=False)
         response = adapter.request(
@@ -216,20 +226,33 @@ def _is_active_node(leader: ServerResponse) -> bool:
 
 
 def _create_session(options: ServerOptions) -> Any:
-    """Return a ``requests`` session with the TLS options. A server on the loopback interface never uses a proxy."""
+    """Return a ``requests`` session with the TLS options."""
     session = requests.Session()
     session.verify = options.verify
     session.cert = options.certificate
 
-    is_remote = not is_loopback(urlsplit(options.url).hostname or "")
-    # Without proxy variables, urllib on macOS queries the system configuration, which crashes a forked process.
-    session.trust_env = is_remote and bool(getproxies_environment())
-    if is_remote:
+    session.trust_env = False  # it would search the environment for every HTTP request
+    if _is_remote(options):
         # Apply the settings that trust_env provides in addition to proxies.
         session.auth = requests.utils.get_netrc_auth(options.url)
         if options.verify is True:
             session.verify = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE") or True
     return session
+
+
+def _find_proxies(options: ServerOptions, url: str) -> dict[str, str]:
+    """Return the environment's proxies for a node's URL. A server on the loopback interface never uses a proxy."""
+    # Without proxy variables, urllib on macOS queries the system configuration, which crashes a forked process.
+    if not _is_remote(options) or not getproxies_environment():
+        return {}
+    try:
+        return dict(requests.utils.get_environ_proxies(url))
+    except ValueError as error:
+        raise requests.exceptions.InvalidURL(url) from error
+
+
+def _is_remote(options: ServerOptions) -> bool:
+    return not is_loopback(urlsplit(options.url).hostname or "")
 
 
 def _read_body(response: Any, deadline: float) -> Mapping[str, Any]:

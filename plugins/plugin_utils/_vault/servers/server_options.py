@@ -18,6 +18,7 @@ import re
 import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -80,7 +81,7 @@ class ServerOptions:
         """Whether the client obtains its tokens itself, and can therefore replace one."""
         return self.auth_method not in ("token", "none")
 
-    @property
+    @cached_property
     def digest(self) -> str:
         """A hash that identifies the server and the credential without revealing them.
 

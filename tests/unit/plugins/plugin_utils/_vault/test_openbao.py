@@ -10,6 +10,7 @@ import base64
 import itertools
 import json
 import os
+import ssl
 import subprocess
 import threading
 import urllib.request
@@ -510,6 +511,32 @@ def test_right_tls(certificate, options):
         ca_cert = str(certificate("here")[0]) if options["validate_certs"] else None
         with opened(server, ca_cert=ca_cert, **options) as vault:
             assert vault.create({"events/1": b"a"}) == {"events/1"}
+
+
+def test_connections_share_the_parsed_ca_certificates(certificate, monkeypatch):
+    loads = []
+    load = ssl.SSLContext.load_verify_locations
+    ca_cert = str(certificate("here")[0])
+    with (
+        ScriptedServer(in_turn(None, METADATA), certificate("here")) as server,
+        opened(server, 300, ca_cert=ca_cert) as vault,
+    ):
+        monkeypatch.setattr(ssl.SSLContext, "load_verify_locations", lambda *args: loads.append(load(*args)))
+        assert len(vault.exists(f"events/{number}" for number in range(8))) == 8
+    assert len(loads) == 1
+
+
+@pytest.mark.parametrize(("items", "threads"), [(16, 4), (800, 16)])
+def test_only_much_work_uses_all_connections(items, threads):
+    barrier = threading.Barrier(threads)
+
+    def identify_thread(_item):
+        barrier.wait(300)
+        return threading.get_ident()
+
+    with ScriptedServer(in_turn(METADATA)) as server, opened(server, connections=16) as vault:
+        assert vault.server.map_concurrently(str, [1, 2]) == ["1", "2"]
+        assert len(set(vault.server.map_concurrently(identify_thread, range(items)))) == threads
 
 
 @pytest.mark.system(except_first=1)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import fcntl
 import multiprocessing
 import os
+import signal
 
 import pytest
 
@@ -67,11 +68,11 @@ class Rendezvous:
         self._lockf = fcntl.lockf
         monkeypatch.setattr(fcntl, "lockf", self._lock)
 
-    def _lock(self, descriptor, operation):
+    def _lock(self, descriptor, operation, *byte_range):
         if self._descriptor is None and os.getpid() != self._parent:
             self._descriptor = descriptor
             self._barrier.wait(600)
-        self._lockf(descriptor, operation)
+        self._lockf(descriptor, operation, *byte_range)
 
     def check_others_are_locked_out(self):
         def try_to_lock():
@@ -168,6 +169,18 @@ def test_a_killed_worker_locks_nobody_out(name):
         get_shared_token(name, die)
     os.waitpid(child, 0)
     assert get_shared_token(name, Server().log_in)
+
+
+def test_a_worker_that_stalls_in_its_login_locks_nobody_out(name):
+    child = os.fork()
+    if not child:
+        get_shared_token(name, lambda: os.kill(os.getpid(), signal.SIGSTOP))
+    os.waitpid(child, os.WUNTRACED)
+    try:
+        assert get_shared_token(name, Server().log_in, stall_timeout=0.05)
+    finally:
+        os.kill(child, signal.SIGKILL)
+        os.waitpid(child, 0)
 
 
 def test_a_python_built_for_an_older_system_has_the_memory_too(monkeypatch):
