@@ -2,3 +2,5 @@
 minor_changes:
   - The controller no longer compiles the collection's filters, lookups and optional features again for every host.
   - "``provision``, ``rotate`` and ``archive`` send fewer requests to a vault server, because a task no longer reads the same objects repeatedly."
+  - Vault servers - the workers of a run take turns at the event log, so an event takes about four HTTP requests even with 50 forks.
+    Small tasks open fewer connections. A run warns if the log loses events while it runs.

@@ -274,7 +274,10 @@ def _follow_log(vault: Vault, number: int) -> _LastEvent | None:
 
 def _search_whole_log(vault: Vault) -> _LastEvent:
     """Find and read the last event without a hint, and replace the shared number, which may predate a restore."""
+    shared = vault.recall_end(paths.EVENTS)
     end = _find_last_event(vault, Head(0, ZEROS))
+    if end.head.number < shared:
+        vault.evidence.vanished_event = shared
     vault.share_end(paths.EVENTS, end.head.number)
     return end
 

@@ -23,9 +23,11 @@ class RollbackEvidence:
         read_receipted: Returns the heads in those receipts of the task's host whose archives the vault lacks.
         is_first_contact: The controller remembered no head of this vault until this task stored one.
         last_seen: The last head that this task has written or checked, which is evidence for later jobs.
+        vanished_event: The number of an event that the log has lost during this run, or 0.
     """
 
     read_expected: Callable[[], Sequence[Head]] = tuple
     read_receipted: Callable[[], Sequence[Head]] = tuple
     is_first_contact: bool = False
     last_seen: Head | None = None
+    vanished_event: int = 0

@@ -98,8 +98,14 @@ class OpenBaoVault(Vault):
         return json.dumps([options.url, options.namespace, options.mount, name])
 
     def warnings(self) -> Paths:
-        """Return the warnings about the server's version, without sending an HTTP request."""
-        return self._server.warnings()
+        """Return the warnings about the server's version and a shortened log, without sending an HTTP request."""
+        warnings = self._server.warnings()
+        if self.evidence.vanished_event:
+            warnings.append(
+                f"the vault was restored or replaced during this run: its log lacks event "
+                f"{self.evidence.vanished_event}, so archives may be missing too. See docs/how-to/restore-a-backup.md"
+            )
+        return warnings
 
     def credential_warnings(self) -> Paths:
         """Return a warning if less than a quarter of the AppRole secret ID's lifetime is left."""

@@ -113,7 +113,7 @@ def move_away(vault: Counting) -> None:
     write(vault, False, "migrate", moved_vault.format_migration_detail(SERVER, FILE, 7))
 
 
-def test_it_costs_no_further_request() -> None:
+def test_it_costs_no_second_search() -> None:
     vault = Counting()
     for _number in range(20):
         write(vault)
@@ -124,7 +124,7 @@ def test_it_costs_no_further_request() -> None:
     event_log._last_events.clear()
     event_log.require_not_migrated(vault)
     write(vault)
-    assert vault.requests == alone
+    assert vault.requests == alone + 1  # the writer reads the event to which it chains
 
 
 @pytest.mark.parametrize("events", [0, 1, 5])
