@@ -175,6 +175,7 @@ class Vault(ABC):
         It guarantees no exclusion: other controllers do not wait, and a slow worker loses its turn.
         """
         with self._take_turn(name):
+            _sync_points.mark()
             yield
 
     def _take_turn(self, name: str) -> AbstractContextManager[None]:

@@ -62,7 +62,10 @@ def _create_vault(cluster):
 
 
 def _open(options):
-    return open_vault(options)
+    """Open the vault as a task does."""
+    vault = open_vault(options)
+    vault.cache_reads()
+    return vault
 
 
 def _write(vault):

@@ -79,12 +79,17 @@ def lock_file(_vault, directory):
     return file_locks.hold(str(directory / "state"), ["ca"], 60, lambda _subject, holder: FileError(holder))
 
 
+def take_turn(vault, _directory):
+    return vault.take_turn("events/")
+
+
 def lock_topic(_vault, _directory):
     return run_notes.lock("topic")
 
 
 @pytest.mark.parametrize(
-    "synchronize", [write, write_known_note, write_to_another_vault, call_failing_host, lock_file, lock_topic]
+    "synchronize",
+    [write, write_known_note, write_to_another_vault, call_failing_host, lock_file, lock_topic, take_turn],
 )
 def test_changes_are_seen_after_a_synchronization_point(vault, other, tmp_path, synchronize):
     assert vault.exists([BAN, SEALED]) == {SEALED}
