@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import multiprocessing
 import sys
+import time
 from multiprocessing.synchronize import Barrier
 
 from distant_server import DistantServer
@@ -30,10 +31,11 @@ def count_requests_per_event(server: DistantServer, options: dict, writers: int)
     opened.wait()
     before = server.requests
     start.wait()
+    deadline = time.monotonic() + 300
     for worker in workers:
-        worker.join()
+        worker.join(max(0, deadline - time.monotonic()))
     requests = server.requests - before
-    if any(worker.exitcode for worker in workers) or _verify_log(server, options) != expected:
+    if any(worker.exitcode != 0 for worker in workers) or _verify_log(server, options) != expected:
         sys.exit(f"{writers} writers did not append {events} events.")
     return requests / events
 
@@ -47,7 +49,23 @@ def _append(options: dict, opened: Barrier, start: Barrier) -> None:
 
 
 def _verify_log(server: DistantServer, options: dict) -> int:
-    """Return the number of events. Another address and login keep the writers from inheriting what this reads."""
+    """Return the number of events. A child reads them, so that no writer inherits a lock of the reading threads."""
+    context = multiprocessing.get_context("fork")
+    count = context.RawValue("Q", 0)
+
+    def read() -> None:
+        count.value = _count_valid_events(server, options)
+
+    reader = context.Process(target=read)
+    reader.start()
+    reader.join()
+    if reader.exitcode:
+        sys.exit("The event log could not be verified.")
+    return int(count.value)
+
+
+def _count_valid_events(server: DistantServer, options: dict) -> int:
+    """Verify the log. Another address and login keep what this reads out of the cache that the writers share."""
     direct = {"url": server.active().url, "auth_method": "token", "token": server.root_token}
     common = {name: value for name, value in options.items() if name not in ("role_id", "secret_id")}
     with open_vault(common | direct) as vault:
