@@ -4,3 +4,6 @@ minor_changes:
   - "``provision``, ``rotate`` and ``archive`` send fewer requests to a vault server, because a task no longer reads the same objects repeatedly."
   - Vault servers - the workers of a run take turns at the event log, so an event takes about four HTTP requests even with 50 forks.
     Small tasks open fewer connections. A run warns if the log loses events while it runs.
+  - >-
+    ``archive`` runs fewer tasks for each host, and so do ``provision`` and ``rotate`` with a CA on a host or token.
+    The numbers of ``ok`` and ``skipped`` tasks in the recap change accordingly.

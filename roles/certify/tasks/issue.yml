@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# The user's tasks run once for each certificate, so that a failure affects only its key. Other issuers run once for all.
+# The user's tasks run once for each certificate, so that a failure affects only its key. ACME runs once for all.
 - name: Ask the issuer
   ansible.builtin.include_tasks: ask_{{ __keyops_current_issuer.kind }}.yml
   loop: "{{ (__keyops_uncertified | map('last') | list)[: none if __keyops_current_issuer.kind == 'tasks' else 1] }}"
