@@ -44,7 +44,7 @@ class Peers:
     list_keys: Callable[[str], Iterable[str]] = lambda _host: ()
     have_all_answered: Callable[[], bool] = lambda: True
     uses_other_vault: Callable[[str], bool] = lambda _host: False
-    batch: Collection[str] = ()
+    batch: Sequence[str] = ()
     read_result: Callable[[str], Mapping[str, Any]] = lambda _host: {}
     scope: str = ""
     play: str = ""
