@@ -7,3 +7,6 @@ minor_changes:
   - >-
     ``archive`` runs fewer tasks for each host, and so do ``provision`` and ``rotate`` with a CA on a host or token.
     The numbers of ``ok`` and ``skipped`` tasks in the recap change accordingly.
+bugfixes:
+  - certify role - if the host that submits a batch of CSRs fails, the other hosts name it in their error and continue with their other issuers.
+  - provision role - a staged key that cannot be moved into service no longer keeps the services of other keys from being updated.

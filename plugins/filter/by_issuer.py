@@ -30,6 +30,11 @@ options:
       another program generated.
     type: bool
     default: false
+  replies:
+    description: The issuers' replies. With them, only the issued certificates are listed, each with its reply.
+    type: list
+    elements: dict
+    version_added: 1.3.0
 """
 
 EXAMPLES = r"""
@@ -54,13 +59,16 @@ from typing import Any
 from ansible.errors import AnsibleFilterError
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_replies, issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 
 
 def by_issuer(
-    keys: list[dict[str, Any]], issuer: object = None, passphrases: bool = False
+    keys: list[dict[str, Any]],
+    issuer: object = None,
+    passphrases: bool = False,
+    replies: list[issuer_replies.Reply] | None = None,
 ) -> list[issuers.IssuerGroup]:
     """Group the certificates that the inventory's keys need by the CA that is to issue them.
 
@@ -68,6 +76,7 @@ def by_issuer(
         keys: A list like the inventory variable ``keyops_keys``.
         issuer: The CA settings for keys that name no issuer of their own.
         passphrases: Whether to include the keys' passphrases in the result.
+        replies: If given, only the certificates that were issued are listed, each with its reply.
 
     Raises:
         AnsibleFilterError: An issuer is invalid, or a key has no path for its certificate.
@@ -75,9 +84,13 @@ def by_issuer(
     try:
         declared = declarations.read(keys)
         declared_keys.require_valid(declared)
-        return issuers.group_by_issuer(declared, issuer, passphrases)
+        groups = issuers.group_by_issuer(declared, issuer, passphrases)
     except OptionError as error:
         raise AnsibleFilterError(f"keyops_keys: {error}") from error
+    if replies is not None:
+        for group in groups:
+            group["certificates"] = issuer_replies.add_to_items(group["certificates"], replies)
+    return groups
 
 
 class FilterModule:

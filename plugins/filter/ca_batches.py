@@ -29,6 +29,16 @@ options:
     description: The name of the current host.
     type: str
     required: true
+  submitted:
+    description: An earlier result of this filter. With it, the filter returns the CA's reply to each of O(rows).
+    type: list
+    elements: dict
+    version_added: 1.3.0
+  rows:
+    description: The pending CSRs of the current host.
+    type: list
+    elements: dict
+    version_added: 1.3.0
 """
 
 EXAMPLES = r"""
@@ -40,8 +50,8 @@ EXAMPLES = r"""
 RETURN = r"""
 _value:
   description: >-
-    For each CA that the current host waits for, the C(leader) who submits, the path of one C(certificate) of the
-    current host, the C(requests) that the current host submits, and the C(renewals) among them.
+    For each CA that the current host waits for, the batch's C(id), the C(leader) who submits, the path of one
+    C(certificate) of the current host, the C(requests) that the current host submits, and the C(renewals) among them.
   type: list
   elements: dict
 """
@@ -51,9 +61,30 @@ from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_replies
 
 
-def ca_batches(hosts: Sequence[str], hostvars: Mapping[str, Any], host: str) -> list[dict[str, Any]]:
+def ca_batches(
+    hosts: Sequence[str],
+    hostvars: Mapping[str, Any],
+    host: str,
+    submitted: Sequence[Mapping[str, Any]] | None = None,
+    rows: Sequence[Mapping[str, Any]] = (),
+) -> Sequence[Mapping[str, Any]]:
+    """Return the batches of a host, or the replies to its ``rows`` once they are ``submitted``."""
+    if submitted is None:
+        return _plan_batches(hosts, hostvars, host)
+
+    leaders = {batch["id"]: batch["leader"] for batch in submitted}
+    results = {name: hostvars[name]["__keyops_batch_replies"] for name in set(leaders.values())}
+    replies = []
+    for row in rows:
+        leader = leaders[row["batch"]]
+        replies.append(issuer_replies.match_batch(row, leader, results[leader]))
+    return replies
+
+
+def _plan_batches(hosts: Sequence[str], hostvars: Mapping[str, Any], host: str) -> list[dict[str, Any]]:
     """Choose, for each CA that ``host`` has a pending CSR for, one of ``hosts`` to submit all their CSRs to that CA.
 
     Each entry has that host (``leader``), one ``certificate`` path of ``host``, and the CSRs to submit (``requests``).
@@ -72,7 +103,9 @@ def ca_batches(hosts: Sequence[str], hostvars: Mapping[str, Any], host: str) -> 
                 submitted += _list_rows(hostvars[name], batch)
         csrs = list(dict.fromkeys(pending["request"] for pending in submitted))
         renewals = [pending["request"] for pending in submitted if pending.get("is_renewal")]
-        batches.append({"leader": leader, "certificate": row["certificate"], "requests": csrs, "renewals": renewals})
+        batches.append(
+            {"id": batch, "leader": leader, "certificate": row["certificate"], "requests": csrs, "renewals": renewals}
+        )
     return batches
 
 

@@ -36,6 +36,16 @@ options:
       - The keys that wait for their CA's pass are added.
     type: dict
     version_added: 1.3.0
+  orders:
+    description: The results of an ACME server for O(rows). With them, the filter returns the usable replies.
+    type: list
+    elements: dict
+    version_added: 1.3.0
+  failed_keys:
+    description: The keys for which custom issuer tasks have failed. With them, it returns the replies for the others.
+    type: list
+    elements: str
+    version_added: 1.3.0
 """
 
 EXAMPLES = r"""
@@ -54,7 +64,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants, issuer_replies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_waiting_item
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
@@ -64,8 +74,19 @@ def waiting_keys(
     rows: Sequence[Mapping[str, Any]],
     issuer: object = None,
     progress: Mapping[str, Any] | None = None,
-) -> list[dict[str, Any]]:
-    """Return the item of each key whose CSR waits, with its row's paths, and the keys that wait for their CA."""
+    *,
+    orders: Sequence[Mapping[str, Any]] | None = None,
+    failed_keys: Sequence[str] | None = None,
+) -> Sequence[Mapping[str, Any]]:
+    """Return the item of each key whose CSR waits, with its row's paths, and the keys that wait for their CA.
+
+    With ``orders`` or ``failed_keys``, the issuer has been asked, and the result has its replies instead.
+    """
+    if orders is not None:
+        return issuer_replies.match_orders(rows, orders)
+    if failed_keys is not None:
+        return issuer_replies.match_files(rows, set(failed_keys))
+
     declared = {item.key: item for item in map(Declaration, keys)}
     items = [build_waiting_item(declared[row.get("declared_key", row["key"])], row, issuer) for row in rows]
     if progress:

@@ -17,7 +17,10 @@
   always:
     - name: Run the steps that require further tasks
       ansible.builtin.include_tasks: rest.yml
-      when: __keyops_delivers | bool or __keyops_archived is failed or __keyops_archived.error_class is defined or __keyops_disks != []
+      # The task for disks also replaces the result of an earlier use of the role, which the summary would repeat.
+      when: >-
+        __keyops_delivers | bool or __keyops_archived is failed or __keyops_archived.error_class is defined
+        or __keyops_disks != [] or __keyops_archived_disks is defined
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

@@ -19,17 +19,6 @@
 - name: Collect this host's replies
   ansible.builtin.set_fact:
     __keyops_replies: >-
-      {%- set replies = {} -%}
-      {%- for batch in __keyops_batches.results | default([]) -%}
-      {%- set led = hostvars[batch['__keyops_batch'].leader]['__keyops_batch_replies'] -%}
-      {%- for row in __keyops_at_cas if row.request in led -%}
-      {%- set dummy = replies.update({row.request: led[row.request]}) -%}
-      {%- endfor -%}
-      {%- endfor -%}
-      {%- set rows = [] -%}
-      {%- for row in __keyops_at_cas -%}
-      {%- set reply = replies[row.request] -%}
-      {%- set dummy = rows.append({'key': row.key, 'certificate': row.certificate, 'reply': reply, 'is_issued': reply.issued is not none}) -%}
-      {%- endfor -%}
-      {{ rows }}
+      {{ ansible_play_batch | keyops.lifecycle.ca_batches(
+           hostvars, inventory_hostname, rows=__keyops_at_cas, submitted=__keyops_batches.results | default([]) | map(attribute='__keyops_batch') | list) }}
     __keyops_at_cas: []

@@ -7,9 +7,7 @@
 - name: Validate and install the certificates
   keyops.lifecycle.provisioned_keys:
     certify: >-
-      {%- set replies = __keyops_obtained | items2dict('certificate', 'reply') -%}
-      {%- set wanted = __keyops_issuers | map(attribute='certificates') | flatten | selectattr('certificate', 'in', replies) | list -%}
-      {{ wanted | zip(wanted | map(attribute='certificate') | map('extract', replies)) | map('combine') | list }}
+      {{ keyops_certify_keys | keyops.lifecycle.by_issuer(keyops_issuer, true, replies=__keyops_replies) | map(attribute='certificates') | flatten }}
     archive: "{{ __keyops_obtained_archives }}"
     other_keys: "{{ __keyops_keys | keyops.lifecycle.key_locations if __keyops_updates_records | default(false) else [] }}"
     key_owner: "{{ keyops_key_owner | default(inventory_hostname) }}"

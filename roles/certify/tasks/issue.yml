@@ -12,16 +12,11 @@
 
 - name: Note which certificates the issuer has returned
   ansible.builtin.set_fact:
-    # The user's tasks leave their reply in a file.
     __keyops_replies: >-
-      {%- set replies = [] -%}
-      {%- set has_tasks = __keyops_current_issuer.kind == 'tasks' -%}
-      {%- set results = [] if has_tasks else __keyops_issued.results | default([]) -%}
-      {%- for row, reply in __keyops_uncertified | map('last') | zip_longest(results, fillvalue={})
-          if reply.get('issued') or (has_tasks and row.key not in __keyops_certify_problems) -%}
-      {%- set dummy = replies.append({'key': row.key, 'certificate': row.certificate, 'reply': reply, 'is_issued': true}) -%}
-      {%- endfor -%}
-      {{ replies }}
+      {{ [] | keyops.lifecycle.waiting_keys(__keyops_asked_rows, failed_keys=__keyops_certify_problems | list) if __keyops_current_issuer.kind == 'tasks'
+         else [] | keyops.lifecycle.waiting_keys(__keyops_asked_rows, orders=__keyops_issued.results | default([])) }}
+  vars:
+    __keyops_asked_rows: "{{ __keyops_uncertified | map('last') | list }}"
 
 - name: Install the certificates
   ansible.builtin.import_tasks: install.yml

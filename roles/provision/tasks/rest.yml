@@ -8,38 +8,30 @@
       ansible.builtin.include_tasks: prepared.yml
       when: __keyops_provisioned is skipped
   always:
-    - name: Count the changes of a failed task in the recap
-      ansible.builtin.debug:
-        msg: The task made changes before it failed.
-      changed_when: true
-      when: __keyops_provisioned is failed and __keyops_provisioned is changed
-
     - name: Certify, and notify the services even if some certificates were refused
       block:
-        # CAs come first. Every host starts with round 0, even if that is empty, so that all hosts take the rounds in the same order.
-        - name: Obtain the certificates that require further tasks
-          ansible.builtin.include_role:
-            name: keyops.lifecycle.certify
-            tasks_from: waiting.yml
-          loop: "{{ range(__keyops_last_ca_round | int + 1) | list }}"
-          loop_control:
-            loop_var: __keyops_ca_round
-          vars:
-            keyops_certify_keys: "{{ __keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting_rows) }}"
-            __keyops_waiting_rows: "{{ __keyops_waiting | selectattr('round', 'eq', __keyops_ca_round) | list }}"
-            __keyops_has_next_round: "{{ __keyops_ca_round < __keyops_last_ca_round | int }}"
-            __keyops_updates_records: true
-            __keyops_recorded_keys: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
-          when: __keyops_waiting | length > 0
-
-        - name: Predict whether the CAs that this run does not create can sign
-          ansible.builtin.include_tasks: unchecked_cas.yml
-          when: __keyops_provisioned.unchecked_cas is defined
+        - name: Ask the issuers
+          block:
+            # CAs come first. Every host starts with round 0, even if that is empty, so that all hosts take the rounds in the same order.
+            - name: Obtain the certificates that require further tasks
+              ansible.builtin.include_role:
+                name: keyops.lifecycle.certify
+                tasks_from: waiting.yml
+              loop: "{{ range(__keyops_last_ca_round | int + 1) | list }}"
+              loop_control:
+                loop_var: __keyops_ca_round
+              vars:
+                keyops_certify_keys: "{{ __keyops_keys | keyops.lifecycle.waiting_keys(__keyops_waiting_rows) }}"
+                __keyops_waiting_rows: "{{ __keyops_waiting | selectattr('round', 'eq', __keyops_ca_round) | list }}"
+                __keyops_has_next_round: "{{ __keyops_ca_round < __keyops_last_ca_round | int }}"
+                __keyops_updates_records: true
+                __keyops_recorded_keys: "{{ __keyops_wanted | keyops.lifecycle.key_options('key_archive') if keyops_recovery_groups else [] }}"
+              when: __keyops_waiting | length > 0
+          always:
+            - name: Run the steps for staged keys, missing CAs and failures
+              ansible.builtin.include_tasks: after_issuers.yml
+              when: __keyops_provisioned.staged is defined or __keyops_provisioned.unchecked_cas is defined or __keyops_provisioned is failed
       always:
-        - name: Move the staged keys that have their certificates into service
-          ansible.builtin.include_tasks: staged.yml
-          when: __keyops_provisioned.staged is defined and __keyops_waiting | length > 0
-
         - name: Update the services
           ansible.builtin.import_tasks: services.yml
 

@@ -44,7 +44,7 @@ def count_tasks(fleet: CountedFleet, run: Run) -> int:
 
 
 def test_the_tasks_of_one_more_host_are_limited(fleet: CountedFleet) -> None:
-    assert count_tasks(fleet, Run("provision")) == 15
+    assert count_tasks(fleet, Run("provision")) == 13
     assert count_tasks(fleet, Run("provision")) == 2
     assert count_tasks(fleet, Run("archive")) == 2
     assert count_tasks(fleet, Run("rotate")) == 3
