@@ -65,6 +65,13 @@ _LOOKUPS = (
     "keyops.lifecycle.declared_keys",
     "keyops.lifecycle.vault",
 )
+#: What Ansible imports in each worker that uses a filter or runs a module. A name that a release lacks has no effect.
+LATE_IMPORTS = (
+    "ansible.module_utils._internal._json._profiles._module_legacy_c2m",
+    "ansible.module_utils._internal._json._profiles._module_legacy_m2c",
+    "ansible_collections.ansible.builtin.plugins.filter",
+    "ansible_collections.ansible.builtin.plugins.test",
+)
 
 atexit.register(gc.freeze)  # skip garbage collection at exit; module_utils/_importing.py has the measurement
 # A full collection in a worker would visit, and thereby copy, all that it has inherited: 0.1 s for each task and host.

@@ -74,6 +74,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     worker_imports,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    LATE_IMPORTS,
     ModuleRunner,
     require_evaluated,
 )
@@ -109,7 +110,7 @@ _FAILS_IF_UNREACHABLE = "__keyops_fails_if_unreachable"
 #: A play lists here the modules for which its playbook creates no key, directory or user.
 _STANDALONE_MODULES = "__keyops_standalone_modules"
 
-_imports = worker_imports.WorkerImports(worker_imports.list_modules())
+_imports = worker_imports.WorkerImports([*worker_imports.list_modules(), *LATE_IMPORTS])
 
 
 class Guard(Protocol):
@@ -209,7 +210,8 @@ class LifecycleAction(ModuleRunner):
 
     @classmethod
     def prepare_worker(cls) -> None:
-        """Import what earlier workers of this run had to import themselves."""
+        """Initialize OpenSSL, and import what earlier workers of this run had to import themselves."""
+        worker_imports.initialize_tls()
         _imports.load()
 
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:

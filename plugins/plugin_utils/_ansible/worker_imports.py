@@ -8,15 +8,18 @@ Ansible forks a worker for each task and host, and keeps no bytecode of a collec
 function, such as that for policies, tokens or ACME, would therefore be compiled again for every host. Only the workers
 know which of it a run uses, so they count their imports in shared memory.
 
-- The main process imports only files of this collection that workers have imported successfully. A missing library
-  therefore remains the error of a task.
+- The main process imports only listed files that workers have imported successfully. A missing library therefore
+  remains the error of a task.
 - The counters affect only speed. They need no lock, and end with the run.
 """
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import importlib
 import mmap
+import ssl
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -63,3 +66,13 @@ def list_modules() -> list[str]:
         name = ".".join(path.parts[len(plugins.parts) :]).removesuffix(".py")
         names.append(f"ansible_collections.keyops.lifecycle.plugins.{name}")
     return names
+
+
+@functools.cache
+def initialize_tls() -> None:
+    """Let workers inherit the tables of algorithms that OpenSSL builds for its first TLS context.
+
+    The context is discarded, so they share no trust setting. OpenSSL reseeds its random generator after a fork.
+    """
+    with contextlib.suppress(ssl.SSLError):  # a misconfigured library must fail only the tasks that use TLS
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
