@@ -32,6 +32,12 @@
       register: __keyops_archived_disks
       when: __keyops_disks != []
 
+# If the first host has lost a key, perhaps none reaches the warning in main.yml.
+- name: Warn of mistakes in the inventory before failing
+  keyops.lifecycle.inventory_check:
+  run_once: true
+  when: not (keyops_strict | bool) and __keyops_archived.error_class | default('') == 'KeyLost'
+
 - name: Fail if a key is lost
   keyops.lifecycle.inventory_check:
   vars:

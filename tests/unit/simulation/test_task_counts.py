@@ -4,6 +4,9 @@
 
 """The tasks that one more host costs. Ansible forks a worker for each, even for a skipped task or an include."""
 
+import json
+import subprocess
+import sys
 from pathlib import Path
 from unittest import mock
 
@@ -72,3 +75,37 @@ def test_a_host_with_another_ca_asks_that_itself(fleet: CountedFleet) -> None:
 
     assert failure["host"] == "host1"
     assert "cannot renew its CRL" in failure["msg"]
+
+
+def test_archive_warns_of_mistakes_although_every_host_has_lost_a_key(fleet: CountedFleet) -> None:
+    fleet.hosts["host0"]["keyops_key_owner"] = 1234  # lacks quotes
+    assert fleet.measure(Run("provision")).outcome.succeeded
+    (fleet.directory / "host0/mail.key").unlink()
+
+    outcome = fleet.measure(Run("archive", {"keyops_hosts": "host0"})).outcome
+
+    assert [failure["error_class"] for failure in outcome.failures] == ["KeyLost"]
+    assert "keyops_key_owner" in outcome.screen
+
+
+@pytest.mark.full
+def test_a_rescued_leader_is_not_chosen_for_a_batch_that_it_takes_no_part_in(fleet: CountedFleet) -> None:
+    # The lookup of this secret fails only while the leader submits its batch.
+    authority = fleet.hosts["host0"]["keyops_keys"][0]["issuer"]["authority"]
+    authority["key_passphrase"] = "{{ lookup('file', 'gone') if __keyops_batch is defined else none }}"
+    provision = {"ansible.builtin.include_role": {"name": "keyops.lifecycle.provision"}}
+    tasks = [
+        {"block": [provision], "rescue": [{"ansible.builtin.debug": {"msg": "{{ ansible_failed_result.msg }}"}}]},
+        {**provision, "when": "inventory_hostname == 'host1'"},
+    ]
+    play = {"name": "Retry", "hosts": "host0,host1", "gather_facts": False, "tasks": tasks}
+    (fleet.directory / "retry.yml").write_text(json.dumps([play]))
+    shared = {**fleet.shared, "ansible_connection": "local", "ansible_python_interpreter": sys.executable}
+    (fleet.directory / "hosts.json").write_text(json.dumps({"all": {"hosts": fleet.hosts, "vars": shared}}))
+
+    command = ["ansible-playbook", "-i", "hosts.json", "retry.yml"]
+    done = subprocess.run(command, cwd=fleet.directory, capture_output=True, text=True, check=False, timeout=300)
+
+    assert "host0 was to submit" in done.stdout
+    assert done.returncode == 0, done.stdout
+    assert (fleet.directory / "host1/mail.pem").exists()
