@@ -34,6 +34,8 @@ bugfixes:
   - >-
     rotate - a renewed root keeps its serial number if its authority key identifier names that, so the certificates of an easy-rsa CA stay valid.
   - >-
+    rotate - check mode no longer fails for the CRL of an expired CA with ``host`` that the same run would renew.
+  - >-
     rotate - an unreachable CA that has nothing due no longer fails the hosts that it has certified.
   - >-
     key_certificate, provision, rotate, retire_host - a certificate that your own task has revoked is no longer installed after a rollback, listed

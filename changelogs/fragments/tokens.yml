@@ -16,6 +16,8 @@ minor_changes:
     with which options.
 bugfixes:
   - >-
+    key_archive - if a recovered, unextractable key needs a handover to new agents, ``remedies`` includes the playbook ``agents``.
+  - >-
     tokens - RSA keys and certificates can be created with Yubico's YubiHSM library 2.6. A first key there keeps its label and ID without the
     library's separate object.
   - >-

@@ -12,7 +12,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
@@ -72,24 +72,30 @@ def offer_renewal() -> str:
 
 
 def select(
-    request: TrustRequest, own_chain: Sequence[x509.Certificate], present: Sequence[x509.CertificateRevocationList]
+    request: TrustRequest,
+    own_chains: Mapping[str, Sequence[x509.Certificate]],
+    present: Sequence[x509.CertificateRevocationList],
+    replaced: Collection[str],
 ) -> list[x509.CertificateRevocationList]:
     """Return the CRLs that replace the ``present`` ones, or raise StateError.
 
-    ``own_chain`` has the member's own CA certificates, which its peers probably have too.
+    ``own_chains`` has, by key ID, the member's own CA certificates, which its peers probably have too. The chains
+    of the ``replaced`` keys, which only check mode has left in place, need no CRLs.
     """
     roots = trusted_cas.load(request["roots"])
-    cas = [*trusted_cas.load(request["cas"]), *own_chain]
-    selected = _verify(request["crls"], trusted_cas.list_under(roots, cas))  # 1
+    cas = trusted_cas.load(request["cas"])
+    signers = list(cas)
+    for key_id, chain in own_chains.items():
+        signers += chain
+        if key_id not in replaced:
+            cas += chain
+    selected = _verify(request["crls"], trusted_cas.list_under(roots, signers))  # 1
 
     usable_roots = [root for root in roots if _is_usable(root, request["banned"], selected)]
     usable_cas = [ca for ca in cas if _is_usable(ca, request["banned"], selected)]
     for ca in trusted_cas.list_under(usable_roots, usable_cas):  # 2
         if not any(trusted_cas.has_issued(ca, found.crl) for found in selected):
-            raise StateError(
-                f"there is no CRL of {trusted_cas.describe(ca)}. Add its file to keyops_crls, or declare that CA. "
-                "If it was replaced, run rotate to renew the certificates from it"
-            )
+            raise StateError(_explain_missing_crl(ca, own_chains))
     if not selected:
         renew = offer("Renew or replace the root with rotate", "run", playbook="rotate")
         raise StateError(
@@ -102,6 +108,18 @@ def select(
             _check_validity(found)  # 4
     selected.sort(key=lambda found: trusted_cas.describe(found.ca))
     return [found.crl for found in selected]
+
+
+def _explain_missing_crl(ca: x509.Certificate, own_chains: Mapping[str, Sequence[x509.Certificate]]) -> str:
+    """Name the member's keys below the CA: they are not due if it has only a new name, or is under a new root."""
+    message = f"there is no CRL of {trusted_cas.describe(ca)}. Add its file to keyops_crls, or declare that CA"
+    rotations = [
+        offer(f"run rotate with -e keyops_rotate_key_ids={key_id}", "replace_key", key_id=key_id)
+        for key_id, chain in own_chains.items()
+        if key_id and ca in chain
+    ]
+    remedy = ", and ".join(rotations) or "run rotate to renew the certificates from it"
+    return f"{message}. If it was replaced or renamed, {remedy}"
 
 
 def _verify(offered: Sequence[SourcedCrl], cas: Sequence[x509.Certificate]) -> list[_Verified]:

@@ -152,6 +152,8 @@ class TrustRequest(TypedDict):
     can_wait: bool
     #: Whether only check mode has left those gaps, because it creates no CA and signs no CRL.
     are_gaps_predicted: bool
+    #: The locations of the keys whose certificates only check mode has left in place.
+    replaced_keys: list[str]
 
 
 class TrustRow(TypedDict):

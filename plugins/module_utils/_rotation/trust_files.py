@@ -15,7 +15,7 @@ from __future__ import annotations
 import datetime
 import os
 from dataclasses import dataclass, field
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_copies
@@ -40,6 +40,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     service_updates,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_keys import ServedKey
+
+if TYPE_CHECKING:
+    from cryptography import x509
 
 _OPTIONS: Final = ("crl_file", "ca_file")
 _LABELS = {"crl_file": (crl_sets.LABEL,), "ca_file": pem.CERTIFICATE}
@@ -174,12 +177,16 @@ class _Update:
             raise OptionError("give an absolute path that is not used for another kind of file")
 
     def _update_crls(self, file: _File, old: safe_files.ExistingFile | None) -> None:
-        own_chain = [x509_loading.load_certificate(der) for key in file.keys for der in key.ders[1:]]
+        own_chains: dict[str, list[x509.Certificate]] = {}
+        for key in file.keys:
+            chain = own_chains.setdefault(key.key_id or "", [])
+            chain.extend(map(x509_loading.load_certificate, key.ders[1:]))
         try:
             present = crl_sets.parse(old.content) if old and old.content.strip() else []
         except FormatError as error:
             raise FileError(f"its CRLs cannot be read ({error}); remove it, and run again") from error
-        crls = crl_sets.select(self._request, own_chain, present)
+        replaced = [key.key_id for key in file.keys if key.key_id and key.item["key"] in self._request["replaced_keys"]]
+        crls = crl_sets.select(self._request, own_chains, present, replaced)
         self._write(file, old, "".join(map(trusted_cas.encode, crls)))
 
         for crl in crls:

@@ -486,8 +486,9 @@ def _build_not_wrappable_refusal(
     if new_groups:
         remedy = f"To archive it to the new group {', '.join(new_groups)}, which no handover can add, {recover}"
     elif not _has_groups(latest, spec.groups, _list_key_ids):
+        hand_over = offer("run the playbook agents, which hands the archive over", "run", playbook="agents")
         remedy = (
-            "To change the agents of a group, run the playbook agents, which hands the archive over; until then, only "
+            f"To change the agents of a group, {hand_over}; until then, only "
             f"the former agents can recover it. For another change, {recover}"
         )
     else:

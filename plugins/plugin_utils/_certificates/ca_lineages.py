@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import r
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import MAX_IDENTIFIER_DIGITS
 
 _MAX_LENGTH = 16
+_RENEWALS_TOPIC = "expired CAs to renew"
 
 
 class CaChange(enum.Enum):
@@ -64,6 +65,16 @@ def read(ca: str) -> list[str]:
     notes = [json.loads(note) for note in run_notes.read(_name_topic(ca))]
     _number, lineage = max(notes, default=(0, []))
     return list(lineage)
+
+
+def announce_overdue_renewal(ca: str) -> None:
+    """Note in check mode that a CA has expired, and that a real run would have renewed it by now."""
+    run_notes.add(_RENEWALS_TOPIC, ca)
+
+
+def has_overdue_renewal(ca: str) -> bool:
+    """Return whether only check mode has left a CA expired."""
+    return ca in run_notes.read(_RENEWALS_TOPIC)
 
 
 def _name_topic(ca: str) -> str:

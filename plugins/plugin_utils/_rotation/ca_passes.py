@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
@@ -54,6 +55,7 @@ def end_task(state: RotationState) -> None:
     dependants = state.progress.dependants
     for key in state.planned.values():
         _announce(state.host.name, key)
+        _announce_overdue_renewal(state, key)
         _warn_of_hidden_former_keys(state, key)
         if key.inspected.options.is_ca and key.row["key_id"] in state.progress.fresh_key_ids:
             new_ca_keys.add(str(key.row["key_id"]))
@@ -121,6 +123,19 @@ def _announce(host: str, key: PlannedKey) -> None:
         identifier, _issuer = certificate_parts.read_key_identifiers(bytes.fromhex(key.row["leaf"]))
     if identifier:
         ca_lineages.announce(ca_lineages.name_ca(host, path), [identifier.hex(), *planned_keys.read_lineage(key.row)])
+
+
+def _announce_overdue_renewal(state: RotationState, key: PlannedKey) -> None:
+    """Note an expired CA that would be renewed. Its host still has the old certificate when it is asked for a CRL."""
+    path = key.inspected.item["certificate"]
+    if not (state.host.check_mode and key.inspected.options.is_ca and path):
+        return
+    progress = state.progress.of(key.key)
+    if progress.error or progress.outcome not in ("rotated", "renewed"):
+        return
+    ends = filter(None, (key.row["not_after"], key.row["chain_not_after"]))
+    if any(times.parse(end) <= state.criteria.now for end in ends):
+        ca_lineages.announce_overdue_renewal(ca_lineages.name_ca(state.host.name, path))
 
 
 def _warn_of_hidden_former_keys(state: RotationState, key: PlannedKey) -> None:

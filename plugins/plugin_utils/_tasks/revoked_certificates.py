@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -46,6 +46,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         is_routine = not certificates and not task.params.get("create_crl", True)
         if is_routine and error.result.get("error_class") in absent_cas.ERRORS:
             return _handle_absence(task, {**error.result, "results": []})
+        if not certificates and _awaits_renewal(task, error.result):
+            name = f"{task.params['certificate']} on {task.host}"
+            warning = f"The CA {name} would be renewed first, so check mode cannot examine its CRL: {error}"
+            return add_warnings({"changed": True, "results": []}, [warning])
         failure = absent_cas.explain_failure(error.result, task.params)
         rows = [build_row(certificate, "failed", failure["msg"]) for certificate in certificates]
         raise HostFailed({**failure, "results": rows}) from error
@@ -80,6 +84,22 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         task.show(absent_cas.describe_need(copy, task.inventory))
 
     return add_warnings(result, warnings)
+
+
+def _awaits_renewal(task: ControllerTask[protocol.Options], failure: TaskResult) -> bool:
+    """Return whether a failure is that of an expired CA which a real run would have renewed."""
+    if not task.check_mode or failure.get("error_class") != OptionError.__name__:
+        return False
+    return ca_lineages.has_overdue_renewal(ca_lineages.name_ca(task.host, task.params["certificate"]))
+
+
+def _update_online_copy(task: ControllerTask[protocol.Options]) -> list[str]:
+    """Store the dates of a new CRL in the vault's copy of an online CA, if there is one. Return warnings."""
+    copy = absent_cas.read_copy(task.vault, task.host, task.params["key"])
+    if copy is None or copy.is_offline:
+        return []
+    reported = task.call(protocol.COPY, None).raw.get("ca_copy")
+    return absent_cas.keep_copy(task.vault, task.host, task.params, reported)
 
 
 def _handle_absence(task: ControllerTask[protocol.Options], failure: TaskResult) -> TaskResult:
@@ -128,7 +148,10 @@ def report_to_members(
         return absent_cas.parse_copy(task.host, task.params, reply.raw.get("ca_copy"))
 
     def renew(secrets: Callable[[], dict[str, Any]]) -> TaskResult:
-        return run(replace(task, send=partial(task.send, **secrets()), show=lambda _line: None))
+        result = run(replace(task, send=partial(task.send, **secrets()), show=lambda _line: None))
+        if task.check_mode or not result.get("changed"):
+            return result
+        return add_warnings(result, _update_online_copy(task))
 
     renewal = partial(renew, read_secrets) if read_secrets else None
     return ca_reports.gather(ca_reports.Visit(ca, task.vault, task.check_mode, read, renewal), topic)

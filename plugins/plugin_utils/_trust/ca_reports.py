@@ -18,8 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins, run_notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import attach, offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_remedies, run_logins, run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, new_ca_keys
@@ -82,7 +82,9 @@ def read(topic: str) -> CaReport:
     """Return the answer that a host has noted."""
     noted = run_notes.read(topic)
     if noted:
-        return CaReport(**json.loads(noted.pop()))
+        members = json.loads(noted.pop())
+        host_remedies.offer_again(members.pop("remedies", None))  # another process has offered them
+        return CaReport(**members)
     if run_logins.get_memory().has_lost_note:
         remedy = offer("free some space there and run again", "free_space")
         message = f"its answer could not be kept in the controller's temporary directory; {remedy}"
@@ -104,7 +106,7 @@ def gather(visit: Visit, topic: str) -> TaskResult:
             report = _ask(visit, result)
         except KeyopsError as error:
             report = _report_absence(visit, Failure.of_error(error).build_row())
-    run_notes.add(topic, json.dumps(asdict(report)))
+    run_notes.add(topic, json.dumps(attach(asdict(report))))
     return result
 
 

@@ -84,6 +84,7 @@ class Member:
             is_provisioned = self._caller == "provision" and ca.item_host in self._variables["ansible_play_hosts_all"]
             reports[ca.name].is_predicted &= is_provisioned and not self._is_in_later_batch(ca)
         request = trust_requests.build(self._lists, self._cas, reports, can_wait=self._caller != "compromise")
+        request["replaced_keys"] = self._list_predicted_replacements()
         reply = self._host.connection.call(protocol.TRUST, request)
 
         verb = "would be" if self._host.check_mode else "was"
@@ -99,6 +100,13 @@ class Member:
         if errors:
             raise HostFailed({**result, **Failure.of_keys(errors).build_result()})
         return result
+
+    def _list_predicted_replacements(self) -> list[str]:
+        """Return the keys to which a rotation would have given new certificates, but for check mode."""
+        if not self._host.check_mode:
+            return []
+        outcomes = self._variables.get("keyops_rotation", {}).get("outcomes", {})
+        return [str(key) for key, row in outcomes.items() if row["outcome"] in ("rotated", "renewed")]
 
     def _name_topic(self, ca: InventoryCa) -> str:
         """Return the name of a CA's report. It is asked again after its own batch, which may have changed it."""

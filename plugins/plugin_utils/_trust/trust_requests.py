@@ -71,6 +71,7 @@ def build(
         gaps={},
         can_wait=False,
         are_gaps_predicted=False,
+        replaced_keys=[],
     )
     for ca in cas:
         report = reports[ca.name]

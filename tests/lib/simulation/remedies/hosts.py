@@ -17,6 +17,7 @@ from simulation import age_format, locations, pki, services
 from simulation.checks.transition import require
 from simulation.hosts import Host
 from simulation.ledger import Key
+from simulation.mesh import MEMBER_KEY
 from simulation.player.runs import Run
 from simulation.remedies.registry import action, run_and_follow
 from simulation.runner import Simulation
@@ -120,7 +121,9 @@ def remove_item(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 @action
 def replace_key(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Generate a new key in the place of one that is in use, and keep the old one."""
-    if remedy["key_id"] in [key.key_id for key in simulation.list_declared_keys()]:
+    members = simulation.world.mesh.members if simulation.world.mesh else []
+    member_keys = [simulation.state.find_key(member.items[MEMBER_KEY]["key"]) for member in members]
+    if remedy["key_id"] in [key.key_id for key in (*simulation.list_declared_keys(), *member_keys) if key]:
         run_and_follow(simulation, Run("rotate", {"keyops_rotate_key_ids": [remedy["key_id"]]}))
 
 
