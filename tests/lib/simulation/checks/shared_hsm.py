@@ -44,7 +44,8 @@ def check_no_sharer_loses_its_key(step: Transition) -> Iterator[str]:
         served = _read_key_id(step.after, str(host.manager.get_served_path(name)))
         before, after = (_list_key_ids(state, host) for state in (step.before, step.after))
         if served in before and not step.after.vault.has(f"freezes/ban/{served}"):
-            require(served in after or _is_switched_for(step, host, name), "shared HSM: served key is gone", subject)
+            is_replaced = _is_switched_for(step, host, name) or _is_being_regenerated(step, host, name)
+            require(served in after or is_replaced, "shared HSM: served key is gone", subject)
             if before - after or step.run.playbook == "retire_host":
                 yield f"shared HSM: a sharer keeps its key during {step.run.playbook}"
 
@@ -59,6 +60,14 @@ def _is_switched_for(step: Transition, host: Host, name: str) -> bool:
     path = host.items[name]["certificate"]
     certified = {_read_key_id(step.after, path), _read_key_id(step.after, f"{path}.next")}
     return step.after.find_key(host.locate(name)).key_id in certified
+
+
+def _is_being_regenerated(step: Transition, host: Host, name: str) -> bool:
+    """Return whether a key's only user has asked to overwrite it, and the run has ended before its service reloaded."""
+    if step.run.playbook != "provision" or step.outcome.succeeded or host not in step.list_hosts():
+        return False
+    is_requested = host.items[name].get("regenerate") == "partial_idempotence"
+    return is_requested and step.world.list_sharers(host, name) == [host]
 
 
 def _list_key_ids(state: State, host: Host) -> set[str]:
