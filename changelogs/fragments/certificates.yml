@@ -35,6 +35,7 @@ bugfixes:
     rotate - a renewed root keeps its serial number if its authority key identifier names that, so the certificates of an easy-rsa CA stay valid.
   - >-
     rotate - check mode no longer fails for the CRL of an expired CA with ``host`` that the same run would renew.
+    The error for a CA that is not provisioned yet has a remedy.
   - >-
     rotate - an unreachable CA that has nothing due no longer fails the hosts that it has certified.
   - >-

@@ -62,6 +62,9 @@ def add_remedy(message: str, error_class: object, params: CaOptions) -> str:
     if error_class not in ERRORS:
         return message
     remedy = f"{offer(NEEDED, 'bring_ca_online')}, and repeat this command" if params.get("offline") else OPTION_HINT
+    if error_class == FileMissing.__name__ and not params.get("offline"):
+        create = offer("run provision if the CA is new in keyops_keys", "run", playbook="provision")
+        remedy = f"Correct the path, restore the file, or {create}. {remedy}"
     return f"{message.rstrip().rstrip('.')}. {remedy}"
 
 

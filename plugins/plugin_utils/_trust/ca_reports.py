@@ -163,7 +163,8 @@ def _report_absence(visit: Visit, problem: ErrorRow) -> CaReport:
     is_new = problem["class"] == FileMissing.__name__ and ca.item_host is not None
     remedy = absent_cas.OPTION_HINT
     if is_new:
-        remedy = f"Run provision for {ca.item_host}, or restore that file"
+        create = offer(f"Run provision for {ca.item_host}", "run", playbook="provision")
+        remedy = f"{create}, or restore that file"
     elif is_offline:
         remedy = f"keyops_vault has no copy of it. {absent_cas.NEEDED}, and run rotate"
     problem["message"] = f"{problem['message'].rstrip().rstrip('.')}. {remedy}"
