@@ -35,11 +35,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotatio
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 
 
-def defer(state: RotationState, peers: Peers) -> None:
-    """Set aside the keys that need a certificate from an intermediate which this run may yet change."""
+def defer(state: RotationState, peers: Peers, only_finished: bool = False) -> None:
+    """Set aside the keys that need a certificate from an intermediate which this run may yet change.
+
+    ``only_finished`` selects those that are due again after the first pass has finished an earlier run's rotation.
+    """
     if state.host.check_mode or not _has_passes(state):
         return
     for key in state.select(NextStep.CERTIFY, NextStep.PREPARE, NextStep.DISCARD):
+        if only_finished and (state.progress.ca_level or state.progress.of(key.key).outcome != "rotated"):
+            continue
         ca = _get_ca(state, key)
         if ca is None or ca["host"] not in peers.batch or key.key in state.progress.shared:
             continue

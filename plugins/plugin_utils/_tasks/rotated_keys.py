@@ -231,6 +231,7 @@ def _execute(state: RotationState, peers: Peers, is_repeated: bool = False) -> N
     if is_repeated:
         state.refresh(state.list_open())
     rotation_steps.finish(state)  # 2
+    ca_passes.defer(state, peers, only_finished=True)
     rotation_steps.continue_after_discarding(state)
     if state.host.check_mode:
         rotation_predictions.stop_failing_keys(state)
