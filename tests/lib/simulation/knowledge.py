@@ -78,10 +78,13 @@ def _record_departure(step: Transition) -> None:
 
 def _record_stopped_services(step: Transition) -> None:
     stopped = step.ledger.stopped_services
+    # A retirement clears the host's state, so a host that is declared rebuilt is a new one to the product.
+    is_return = step.is_success_of("retire_host") and step.run.variables.get("keyops_rebuilt")
+    rebuilt = step.run.list_named_hosts() if is_return else ()
     for host in step.world.hosts:
         for name in host.items:
             served = str(host.manager.get_served_path(name))
-            if served in step.after.files:
+            if served in step.after.files or host.name in rebuilt:
                 stopped.pop((host, name), None)
             elif served in step.before.files and not step.is_mistyped:
                 stopped[host, name] = host.boots
