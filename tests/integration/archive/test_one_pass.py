@@ -141,7 +141,7 @@ def test_a_rotation_is_the_same_pass(fleet):
     idle = fleet.run("keyops.lifecycle.rotate", keyops_rotate_ahead="1d")
     assert (idle.status, idle.calls) == (0, {"web": 1, "policy": 1, "served": 3}), idle.text
     counts = [(idle.count(name, "ok"), idle.count(name, "skipping")) for name in ("web", "policy")]
-    assert counts == [(1, 1)] * 2
+    assert counts == [(1, 2)] * 2  # the includes before and after the replies of CAs on hosts are skipped
     assert (fleet.folder / "served/fullchain.pem").exists()
     old = key_id(fleet.folder / "web/mail.key")
     only = {"keyops_rotate_only": f"{fleet.folder}/web/login.key", "keyops_rotate_key_ids": old}  # as -e gives them
