@@ -7,14 +7,16 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial, wraps
 from pathlib import Path
 
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
+from faults.durable_steps import run_until_step
 from hsm import devices, in_process, tokens
 from hsm.token_host import TokenHost
 from pkcs11 import Attribute, KeyType, Mechanism
@@ -40,6 +42,16 @@ DEVICES = ("yubihsm", "nethsm", "tpm")
 def host(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[TokenHost]:
     with getattr(devices, request.param)(tmp_path) as started:
         yield started
+
+
+def in_own_process(test: Callable[..., None]) -> Callable[..., None]:
+    """Fork for a test that uses ``logged_in``. The threads of a library would block the forks of later tests."""
+
+    @wraps(test)
+    def run_forked(**fixtures: object) -> None:
+        run_until_step(partial(test, **fixtures), 0, writes=())
+
+    return run_forked
 
 
 @contextmanager
@@ -75,6 +87,7 @@ def certify(host: TokenHost, folder: Path) -> bytes:
     [("yubihsm", "apparent", True), ("nethsm", "by_id", True), ("tpm", "in_place", False)],
     indirect=["host"],
 )
+@in_own_process
 def test_capabilities_and_probe_leave_nothing(host: TokenHost, relabelling: str, can_import: bool) -> None:
     with logged_in(host) as token:
         found = token.capabilities
@@ -87,6 +100,7 @@ def test_capabilities_and_probe_leave_nothing(host: TokenHost, relabelling: str,
 
 @pytest.mark.parametrize("algorithm", ["ec-p256", "rsa-2048"])
 @pytest.mark.parametrize("host", DEVICES, indirect=True)
+@in_own_process
 def test_signing_keys_are_generated_certified_and_removed(host: TokenHost, algorithm: str, tmp_path: Path) -> None:
     key = host.key("web", usage="signature", algorithm=algorithm, accept_findings=["signing_key_does_not_decrypt"])
     other = host.key("other", usage="signature")
@@ -116,6 +130,7 @@ def test_signing_keys_are_generated_certified_and_removed(host: TokenHost, algor
     ],
     indirect=["host"],
 )
+@in_own_process
 def test_a_second_usage_is_refused_with_the_line_that_accepts_it(host: TokenHost, options: dict, finding: str) -> None:
     key = host.key("web", algorithm="rsa-2048", accept_findings=["copies_keep_usage"], **options)
     refused = host.run(key)
@@ -139,6 +154,7 @@ def test_an_existing_dual_use_key_needs_the_same_line(host: TokenHost) -> None:
 
 @pytest.mark.parametrize(("signs", "decrypts"), [(False, True), (True, False), (True, True)])
 @pytest.mark.parametrize("host", ["nethsm"], indirect=True)
+@in_own_process
 def test_constant_usage_attributes_are_corrected(host: TokenHost, signs: bool, decrypts: bool) -> None:
     der = rsa.generate_private_key(65537, 2048).private_bytes(
         serialization.Encoding.DER, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
@@ -154,6 +170,7 @@ def test_constant_usage_attributes_are_corrected(host: TokenHost, signs: bool, d
 
 
 @pytest.mark.parametrize("host", ["tpm"], indirect=True)
+@in_own_process
 def test_a_new_key_never_gets_the_handle_of_an_existing_one(host: TokenHost) -> None:
     run(host, host.key("oldest", usage="signature"), host.key("kept", usage="signature"))
     kept = host.seen()["kept"]
@@ -165,6 +182,7 @@ def test_a_new_key_never_gets_the_handle_of_an_existing_one(host: TokenHost) -> 
     assert host.seen()["kept"] == kept
 
 
+@in_own_process
 def test_only_the_signing_proof_is_valid_with_pkcs1_padding(tmp_path: Path) -> None:
     store = tokens.softhsm(tmp_path / "hsm")
     store.pins = tokens.new_pins()
@@ -185,6 +203,7 @@ def test_only_the_signing_proof_is_valid_with_pkcs1_padding(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("host", ["tpm"], indirect=True)
+@in_own_process
 def test_finding_is_a_valid_signature_and_does_not_refuse_an_existing_key(host: TokenHost) -> None:
     key = host.key("web", algorithm="rsa-2048", usage="key_transport", archive="never")
     assert run(host, {**key, "accept_findings": ["decryption_key_does_not_sign"]})
