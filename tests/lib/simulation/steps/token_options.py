@@ -130,6 +130,8 @@ def _can_move_mail_key(simulation: Simulation, host: Host) -> bool:
         return False
     if host.token and (host.token.is_shared or host.token.unwraps or TOKEN_DECRYPTION_KEY in host.items):
         return False
+    if host.token and simulation.state.find_key(host.locate(TOKEN_DECRYPTION_KEY)):
+        return False  # a key whose item was deleted still has the label
     if any(path.startswith(f"{host.items['mail']['key']}.") for path in simulation.state.files):
         return False  # its successor or predecessors would stay behind without an item
     key = simulation.state.find_key(host.items["mail"]["key"])
