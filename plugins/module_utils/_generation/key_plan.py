@@ -190,6 +190,10 @@ def _explain_mismatch(spec: KeySpec, existing: ExistingKey, differences: str) ->
     if spec.algorithm and existing.facts.algorithm != spec.algorithm:
         remedy = offer("To change the algorithm of a key in use, run the playbook rotate", "run", playbook="rotate")
         message += f". {remedy}"
+        by_name = KeyLocation.parse(spec.key).kind.locate_by_name(spec.key)
+        if by_name and by_name != spec.key:  # rotate does not replace a key that is selected by its ID
+            change = offer("First remove id= from its URI", "set_option", key=spec.key, option="key", value=by_name)
+            message += f". {change}"
     return KeyExists(message)
 
 
