@@ -90,13 +90,13 @@ def require_csrs(agent_dir: AgentDirectory) -> None:
             raise FileError(f"{path} is missing; copy that file from your backup, or call the officer")
 
 
-def require_keys(agent_dir: AgentDirectory, kinds: Iterable[str] = KEY_KINDS) -> None:
+def require_keys(agent_dir: AgentDirectory, kinds: Iterable[str] = tuple(KEY_KINDS)) -> None:
     """Raise KeyopsError if a card is absent, or a key file of these kinds is unusable."""
     require_cards(agent_dir)
     require_key_files(agent_dir, kinds)
 
 
-def require_key_files(agent_dir: AgentDirectory, kinds: Iterable[str] = KEY_KINDS) -> None:
+def require_key_files(agent_dir: AgentDirectory, kinds: Iterable[str] = tuple(KEY_KINDS)) -> None:
     """Raise KeyopsError if a key file of these kinds is missing or damaged, and warn if another one is."""
     required = set(kinds)
     for kind, path in agent_dir.keys.items():

@@ -25,7 +25,9 @@ def count_requests_per_event(server: DistantServer, options: dict, writers: int)
     expected = _verify_log(server, options) + events
     context = multiprocessing.get_context("fork")
     opened, start = (context.Barrier(writers + 1, timeout=300) for _barrier in range(2))
-    workers = [context.Process(target=_append, args=(options, opened, start), daemon=True) for _ in range(writers)]
+    workers = [
+        context.Process(target=_append, args=(options, opened, start), daemon=True) for _number in range(writers)
+    ]
     for worker in workers:
         worker.start()
     opened.wait()
