@@ -9,7 +9,7 @@ import contextlib
 import hashlib
 import os
 import stat
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing, KeyopsError
@@ -20,7 +20,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.file_system i
     ExistingFile,
     Protection,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import IS_DIRECTORY, explain_error
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import (
+    IS_DIRECTORY,
+    closing,
+    explain_error,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 #: The number of files written at once, each with an open descriptor (the usual limit of a process is 1024).
@@ -45,7 +49,7 @@ def read_key_file(path: str, limit: int) -> ExistingFile | None:
         return read_existing(path, limit, follow_links=False)
 
     file, path_owners = safe_directories.open_through_links(path, _platform.READ_FLAGS)
-    with _closing(file):
+    with closing(file):
         file_owner = os.fstat(file).st_uid
         untrusted = path_owners.keys() - {0, os.geteuid(), file_owner}
         if untrusted:
@@ -175,7 +179,7 @@ def set_attributes(
     with safe_directories.open_directory(parent) as directory:
         _check_unchanged(directory, name, existing.path, existing)
         try:
-            with _closing(os.open(name, _platform.READ_FLAGS | os.O_NOFOLLOW, dir_fd=directory)) as file:
+            with closing(os.open(name, _platform.READ_FLAGS | os.O_NOFOLLOW, dir_fd=directory)) as file:
                 status = os.fstat(file)
                 if status.st_nlink != 1 or status.st_uid != existing.uid:
                     raise FileError(
@@ -216,17 +220,8 @@ def _copy_extended_attributes(source_path: str, target: int, mode: int) -> None:
     parent, name = os.path.split(source_path)
     with safe_directories.open_directory(parent) as directory:
         source = os.open(name, _platform.READ_FLAGS | os.O_NOFOLLOW, dir_fd=directory)
-    with _closing(source):
+    with closing(source):
         extended_attributes.copy_attributes(source, target, mode)
-
-
-@contextlib.contextmanager
-def _closing(descriptor: int) -> Iterator[int]:
-    """Yield the descriptor, and close it afterwards."""
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
 
 
 def _read_at(directory: int, name: str, path: str, limit: int) -> ExistingFile | None:
@@ -237,7 +232,7 @@ def _read_at(directory: int, name: str, path: str, limit: int) -> ExistingFile |
         return None
     except OSError as error:
         raise explain_error(error, path) from error
-    with _closing(file):
+    with closing(file):
         return _read_open_file(file, path, limit)
 
 

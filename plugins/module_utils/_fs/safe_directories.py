@@ -130,7 +130,7 @@ def _follow_links(path: str, flags: int, owners: dict[int, str]) -> int:
     """
     for _hop in range(_LINK_LIMIT):
         parent, name = os.path.split(path)
-        with _closing(_open_by_components(parent, _O_PATH, owners)) as directory:
+        with closing(_open_by_components(parent, _O_PATH, owners)) as directory:
             owner, target = _read_link(name, directory)
             if target is None:
                 return os.open(name, flags | os.O_NOFOLLOW, dir_fd=directory)
@@ -143,7 +143,7 @@ def _read_link(name: str, directory: int) -> tuple[int, str | None]:
     """Return a symbolic link's owner and target, read from the same inode. The target is None for other files."""
     target = None
     if hasattr(os, "O_PATH"):
-        with _closing(os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=directory)) as link:
+        with closing(os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=directory)) as link:
             status = os.fstat(link)
             if stat.S_ISLNK(status.st_mode):
                 target = os.readlink("", dir_fd=link)
@@ -160,7 +160,7 @@ def _read_link(name: str, directory: int) -> tuple[int, str | None]:
 
 
 @contextlib.contextmanager
-def _closing(descriptor: int) -> Iterator[int]:
+def closing(descriptor: int) -> Iterator[int]:
     """Yield the descriptor, and close it afterwards."""
     try:
         yield descriptor
@@ -313,7 +313,7 @@ def _create_directory(parent: str, name: str, mode: int) -> None:
             with contextlib.suppress(FileExistsError):
                 selinux_labels.create_directory(directory, name, mode)
                 created = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=directory)
-                with _closing(created):
+                with closing(created):
                     _undo_umask(created, mode)
             os.fsync(directory)
         except OSError as error:
