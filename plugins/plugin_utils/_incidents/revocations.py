@@ -71,11 +71,17 @@ class RevocationStatus:
     self_signed: list[str] = field(default_factory=list)
     ca_key_ids: set[str] = field(default_factory=set)
 
-    def list_sections(self, check_mode: bool) -> list[tuple[str, list[str]]]:
-        """Return the report's sections about revocations, each as a heading and its lines."""
+    def list_sections(self, check_mode: bool, *, updates_members: bool = True) -> list[tuple[str, list[str]]]:
+        """Return the report's sections about revocations, each as a heading and its lines.
+
+        ``updates_members`` is whether the playbook itself writes the new CRLs to each ``crl_file``.
+        """
+        crl_heading = "CRLs to publish, each on its CA's machine"
+        if not updates_members:
+            crl_heading += " (if other hosts have a crl_file, run rotate to update it)"
         return [
             ("Would be revoked" if check_mode else "Revoked", self.done),
-            ("CRLs to publish, each on its CA's machine", sorted(self.crls)),
+            (crl_heading, sorted(self.crls)),
             ("To be revoked by hand", self.by_hand),
             ("Recorded by the CA, but on no CRL yet", self.unpublished),
             ("Not revoked before its key is replaced", self.waiting),
