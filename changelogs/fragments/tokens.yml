@@ -46,3 +46,7 @@ bugfixes:
   - >-
     hsm_token, private_key, host_retirement - a host whose token keys only an older release has recorded counts as a key's user even if the archive
     records are damaged, or the host has registered another key at the same location.
+  - >-
+    request, recover - a key that is recovered under the label of a predecessor gets the PIN of its item, even if the item's URI has ``id=``.
+  - >-
+    provision - the advice for a changed ``algorithm`` says that the key's URI must first lose ``id=``.

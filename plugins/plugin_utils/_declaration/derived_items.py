@@ -100,8 +100,14 @@ def find_item(location: str, items: Mapping[str, Mapping[str, Any]]) -> Mapping[
     if base == location:
         return {}
     if KeyLocation.parse(base).file is None:  # no other token or library may get an item's PIN
-        return items.get(_get_declared_location(base, items), {})
+        return items.get(_get_declared_location(base, items)) or _find_by_name(base, items)
     return items.get(base) or _find_by_base_path(base, items.values())
+
+
+def _find_by_name(location: str, items: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any]:
+    """Return the item that adds an object ID to a location, or no options. Its old keys have other IDs."""
+    by_name = {KeyLocation.parse(key).kind.locate_by_name(key) or key: item for key, item in items.items()}
+    return by_name.get(_get_declared_location(location, by_name), {})
 
 
 def _get_declared_location(location: str, declared: Collection[str]) -> str:

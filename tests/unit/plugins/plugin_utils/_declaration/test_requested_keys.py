@@ -82,6 +82,14 @@ def test_a_pin_applies_to_its_key_and_that_key_s_predecessors():
     ]
 
 
+def test_the_pin_of_a_uri_with_an_id_applies_only_to_predecessors_on_its_token():
+    source = {"key": "pkcs11:token=hsm;object=mail;id=%01?module-path=/lib/a.so", "pin": "declared"}
+    predecessor = f"pkcs11:object=mail.{'b' * 16};token=hsm?module-path=/lib/a.so"
+    others = [predecessor.replace(part, "other") for part in ("mail", "hsm", "a.so")]
+    keys = [{"key_id": "a", "key": key, "pin": None} for key in (predecessor, *others)]
+    assert [item["pin"] for item in requested_keys.add_pins(keys, [source])] == ["declared", None, None, None]
+
+
 def test_extractable_applies_to_its_key_and_that_key_s_predecessors():
     locations = (ON_TOKEN, ON_TOKEN.replace("mail", "mail." + "b" * 16), ON_TOKEN.replace("mail", "other"), None)
     keys = [{"key_id": "a", "key": key, "pin": None, "extractable": False} for key in locations]
