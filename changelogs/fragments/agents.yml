@@ -27,3 +27,6 @@ bugfixes:
   - >-
     recovery_agents - if a group has lost its quorum for an unused disk key, the key's other groups are asked to approve destroying its replaced
     shares. The playbook ``agents`` failed on every run with "Old shares remain".
+  - >-
+    recovery_agents - if a group has lost its quorum for an unfrozen key that another group can recover, ``agents`` names the key instead of failing
+    on every run. A key that signs cannot be archived again.

@@ -165,6 +165,8 @@ class _AgendaBuilder:
 
         self._obsolete = find_obsolete(vault, self._survey)
         self._written_off = {key_id for key_id, status in self._survey.keys.items() if status.is_written_off}
+        #: The unfrozen keys with a group that has lost its quorum. ``add_agent_changes`` finds them.
+        self._blocked_unfrozen: set[str] = set()
 
     def _collect_recorded_names(self, group_name: str) -> set[str]:
         """Return the names of all agents whom any archive record lists in the recovery group of this name."""
@@ -205,19 +207,22 @@ class _AgendaBuilder:
         """
         changeable = self._select_changeable_revisions()
         unused_ids = self._find_unused_disk_keys()
-        differences = change_plan.find_outdated_groups(self._groups, changeable, unused_ids)
+        unfrozen_ids = self._find_unfrozen_keys()
+        differences = change_plan.find_outdated_groups(self._groups, changeable, unused_ids | unfrozen_ids)
         self._mark_kem_groups(differences)
         for difference in differences:
             self._mark_sent_shares(difference)
         changes, blocked_problems = change_plan.plan_changes(differences, self._survey.roster)
         unlisted_problems, unlisted_notes = change_plan.explain_unlisted_groups(self._groups, changeable)
         self.agenda.problems += blocked_problems + unlisted_problems
+        blocked = [group for group in differences if all(change.difference is not group for change in changes)]
+        blocked_ids = {key_id for group in blocked for key_id, _number, _name in group.group_refs}
         if blocked_problems:
             self.agenda.problems += self._describe_keys_with_only_old_shares()
-            blocked = [group for group in differences if all(change.difference is not group for change in changes)]
-            blocked_ids = {key_id for group in blocked for key_id, _number, _name in group.group_refs}
             self.agenda.problems += self._describe_absent_volumes(blocked_ids - unused_ids)
         self.agenda.notes = unlisted_notes + self._describe_written_off() + self._describe_condemned()
+        self._blocked_unfrozen = blocked_ids & unfrozen_ids
+        self.agenda.notes += [self._describe_unfrozen_key(key_id) for key_id in sorted(self._blocked_unfrozen)]
         if not changes:
             self.agenda.notes += self._describe_unused_disk_keys(unused_ids)
 
@@ -268,6 +273,25 @@ class _AgendaBuilder:
                 current_ids.update(note.key_id for note in slot_notes.find_current(notes).values())
         keys = self._survey.keys
         return {key_id for key_id in keys if keys[key_id].key.disk_record and keys[key_id].is_recoverable} - current_ids
+
+    def _find_unfrozen_keys(self) -> set[str]:
+        """Return the IDs of the keys that are recoverable although there is evidence that they sign.
+
+        If one of their groups loses its quorum, they can be neither written off nor, as a rule, archived again.
+        """
+        keys = self._survey.keys
+        return {key_id for key_id in keys if keys[key_id].key.was_frozen and keys[key_id].is_recoverable}
+
+    def _describe_unfrozen_key(self, key_id: str) -> str:
+        """Return the note for such a key that no change of agents can reach."""
+        note = (
+            f"The unfrozen key {key_id[:16]} keeps a group that has lost its quorum, and any replaced shares. "
+            "Another group can recover it. It can be archived again only if it does not sign."
+        )
+        former_names = self._survey.keys[key_id].former_quorum
+        if former_names:
+            note += f" {', '.join(former_names)} still form a quorum for it."
+        return note
 
     def _describe_absent_volumes(self, key_ids: set[str]) -> list[str]:
         """Return a message for each volume that needs a new disk key in place of one of these, but was absent."""
@@ -568,6 +592,7 @@ class _AgendaBuilder:
         """Return the next set of unneeded secret shares whose destruction the recovery agents can approve, or None."""
         # No quorum can decide about these keys yet, or ever. They must not hold up the others.
         undecidable = self._written_off.union(archive.key_id for archive in self._obsolete)
+        undecidable |= self._blocked_unfrozen
         valid: ValidRevisions = {}
         in_use: ValidRevisions = {}
         for key_id, revisions in self._valid.items():

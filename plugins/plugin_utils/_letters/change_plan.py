@@ -187,14 +187,14 @@ class AgentChange:
 
 
 def find_outdated_groups(
-    desired: Mapping[str, DesiredGroup], in_use: ValidRevisions, unused_ids: Set[str]
+    desired: Mapping[str, DesiredGroup], in_use: ValidRevisions, exempt_ids: Set[str]
 ) -> list[OutdatedGroup]:
     """Return the recovery groups in current archive records that differ from the inventory's group of the same name.
 
     ``explain_unlisted_groups`` handles the groups whose names the inventory lacks.
 
     Args:
-        unused_ids: The keys that count as archived again, because they are out of use and cannot be.
+        exempt_ids: The recoverable keys that count as archived again, because they cannot be.
     """
     differences: dict[_GroupShape, OutdatedGroup] = {}
     for key_id, revisions in in_use.items():
@@ -214,7 +214,7 @@ def find_outdated_groups(
             shape = (group.name, group.threshold, tuple(members))
             difference = differences.setdefault(shape, OutdatedGroup(desired[group.name], group))
             difference.group_refs.add(group_ref)
-            if group.name not in up_to_date_names and key_id not in unused_ids:
+            if group.name not in up_to_date_names and key_id not in exempt_ids:
                 difference.is_archived_again = False
     return [differences[shape] for shape in sorted(differences)]
 

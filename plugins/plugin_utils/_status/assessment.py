@@ -57,6 +57,7 @@ class ArchivedKey:
         is_host_retired: Whether the key is without a host because its hosts were retired.
         write_off: The reason of the key's write-off, which counts only while the key cannot be recovered.
         superseded: The numbers of the superseded revisions. They are read only if the key depends on former agents.
+        was_frozen: Whether the key has ever been frozen, even if a quorum has unfrozen it.
     """
 
     key_id: str
@@ -70,6 +71,7 @@ class ArchivedKey:
     write_off: str | None = None
     superseded: frozenset[int] = frozenset()
     is_host_retired: bool = False
+    was_frozen: bool = False
 
     @property
     def disk_record(self) -> Record | None:

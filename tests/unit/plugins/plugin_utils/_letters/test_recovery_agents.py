@@ -172,6 +172,27 @@ def test_unfreezing(firm, post):
     assert "it seemed to sign" in post.outputs[-1] and firm.recover(firm.path, "mail1", ["anna", "ben"])
 
 
+def test_an_unfrozen_key_that_only_another_group_can_recover_is_named(people, tmp_path):
+    firm = company.Company(tmp_path, people, escrow=True)
+    firm.archive("mail1")
+    key_id = firm.key_ids["mail1"]
+    post = Post(firm)
+    firm.members["office"] = ["carl", "dora", "emil"]
+    post.extra = {"lost": ["anna", "ben"], "successors": {"anna": "dora", "ben": "emil"}}
+    assert "cannot be changed" in post.run()["problems"][0]
+
+    with open_vault({"path": str(firm.path)}) as vault:
+        freezes.freeze(vault, key_id, "it signs")
+    asked = post.run(unfreeze=key_id, reason="old mail")
+    assert "cannot be changed" in asked["problems"][0]
+    post.answer_all(asked)
+    post.converge()
+
+    text = " ".join(" ".join(post.run()["lines"]).split())
+    assert f"The unfrozen key {key_id[:16]} keeps a group" in text
+    assert "anna, ben still form a quorum for it" in text
+
+
 @pytest.mark.system
 def test_an_agent_declines_and_changes_their_mind(firm, post):
     firm.replace("office", "anna", "dora")
