@@ -51,6 +51,8 @@ def _find_uses(source: str, module: str, guarded: Collection[str]) -> set[str]:
             owner = ast.unparse(node.value)
             origin = _get_last_part(aliases.get(owner, owner))
             names.update((f"{origin}.{node.attr}", f".{node.attr}"))
+        elif isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in aliases:
+            names.add(f".{aliases[node.func.id]}")
         elif isinstance(node, ast.Name) and node.id in aliases and node not in owners:  # a module as a value
             origin = _get_last_part(aliases[node.id])
             names.update(name for name in guarded if name.startswith(f"{origin}."))
@@ -109,6 +111,9 @@ def test_controller_code_only_serializes_the_ephemeral_key_of_the_layer(uses_by_
         ("def load():\n  from a import pkcs12_write\n  return pkcs12_write\nload().write()", "pkcs12_write.write"),
         ("load(path).private_bytes_raw()", ".private_bytes_raw"),
         ("print(keys[0].pkcs8)", ".pkcs8"),
+        ("from a.pkcs12 import serialize_key_and_certificates as dump\ndump()", ".serialize_key_and_certificates"),
+        ("from a import Shamir\nShamir.split(2, 3, kek)", "Shamir.split"),
+        ("from a import cms_open\ncms_open.decrypt(envelope, key)", "cms_open.decrypt"),
     ],
 )
 def test_the_search_finds_other_spellings(source, name):
