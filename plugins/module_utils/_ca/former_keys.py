@@ -164,6 +164,7 @@ def warn_of_shared_url(former: FormerKey, crl_url: str | None) -> list[str]:
             return [
                 f"crl_url: certificates of the CA's former key {former.ca.key_id[:16]}... name {crl_url} too, but a "
                 f"URL serves the CRL of only one key. Put {KEY_ID_PLACEHOLDER} into crl_url, renew the new key's "
-                f"certificates, and keep publishing {former.records.path}/crl.der at the old URL"
+                f"certificates, and keep publishing {former.records.path}/crl.der at the old URL (see "
+                "docs/reference/certificates.md, Former keys of a CA)"
             ]
     return []

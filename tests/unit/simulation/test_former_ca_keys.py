@@ -167,7 +167,8 @@ def test_the_former_keys_crl_is_not_taken_for_a_forgery(site):
 
 def test_each_key_needs_its_own_crl_url(site):
     site.replace_ca_key()
-    assert "only one key" in site.recertify().output
+    output = site.recertify().output
+    assert "only one key" in output and "Former keys of a CA" in output
     site.leaf["issuer"]["authority"]["crl_url"] = "http://pki.example.com/{key_id}.crl"
     assert "only one key" not in site.recertify().output
     key_id = compute_key_id(Path(site.root["key"]).read_bytes())
