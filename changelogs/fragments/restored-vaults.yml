@@ -14,6 +14,8 @@ security_fixes:
     could be archived, and ``compromise`` could miss a stolen key. If you have restored a backup, merge the newer copy again.
 bugfixes:
   - >-
+    status - for a rotated key that is back in use, prints the command that replaces it. A plain ``rotate`` keeps such a key until it is due.
+  - >-
     merge, vault_merge - a trusted copy is no longer refused because it has statements of a successor who never became an agent. They are named in a
     warning, and are not merged.
   - >-

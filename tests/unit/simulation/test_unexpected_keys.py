@@ -130,6 +130,19 @@ def test_rollback_by_hand_succeeds_and_names_the_overwritten_key(simulation):
     assert simulation.state.find_key(item["key"]) is former
 
 
+def test_status_says_how_to_end_a_rollback_by_hand(simulation):
+    host, item = add_host(simulation, "backup")
+    succeed(simulation, "provision")
+    former, _lost = rotate(simulation, item)
+    for path in list(host.keys_dir.glob(f"*.{former.key_id[:16]}")):
+        path.rename(path.with_suffix(""))
+    succeed(simulation, "provision")
+
+    assert f"rotate -e keyops_rotate_key_ids={former.key_id}" in succeed(simulation, "status").screen
+    rotate(simulation, item)
+    assert "UNUSABLE" not in succeed(simulation, "status").screen
+
+
 @pytest.mark.full
 def test_former_key_that_the_agents_recover_is_used(simulation):
     host, item = add_host(simulation, TOKEN_DECRYPTION_KEY)
