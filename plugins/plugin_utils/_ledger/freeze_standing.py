@@ -70,6 +70,15 @@ def find_frozen(
     return evaluate_freezes(vault, freezes.read_contents(vault, key_ids), revisions_by_key)
 
 
+def find_frozen_now_and_ever(
+    vault: Vault, key_ids: Iterable[str], revisions_by_key: RevisionsByKey
+) -> tuple[dict[str, FrozenKey], set[str]]:
+    """Return the result of ``find_frozen``, and the IDs of the keys that have a freeze, even a lifted one."""
+    contents_by_key = freezes.read_contents(vault, key_ids)
+    ever_frozen = {key_id for key_id, contents in contents_by_key.items() if contents}
+    return evaluate_freezes(vault, contents_by_key, revisions_by_key), ever_frozen
+
+
 def evaluate_freezes(
     vault: Vault, contents_by_key: Mapping[str, Sequence[bytes]], revisions_by_key: RevisionsByKey | None = None
 ) -> dict[str, FrozenKey]:

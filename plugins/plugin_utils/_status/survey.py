@@ -22,7 +22,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     current_revisions,
     decisions,
     destroyed_archives,
-    freezes,
     records,
     stored_shares,
     write_offs,
@@ -230,8 +229,9 @@ class _ArchiveReader:
 
         all_parts = frozenset().union(*parts.values())
         intact = self._find_intact(all_parts)
-        stored_freezes = freezes.read_contents(self._vault, self._filter_frozen(entries))
-        frozen = freeze_standing.evaluate_freezes(self._vault, stored_freezes, entries)
+        frozen, ever_frozen = freeze_standing.find_frozen_now_and_ever(
+            self._vault, self._filter_frozen(entries), entries
+        )
         held = self._find_held(self._filter_held(entries))
         marked = self._filter_marked_destroyed(entries)
         destroyed = destroyed_archives.find(self._vault, marked)
@@ -249,7 +249,7 @@ class _ArchiveReader:
                 is_destroyed=key_id in destroyed,
                 destruction_decision_id=destruction_decisions.get(key_id),
                 write_off=written_off.get(key_id),
-                was_frozen=bool(stored_freezes.get(key_id)),
+                was_frozen=key_id in ever_frozen,
             )
 
     def _find_held(self, key_ids: Collection[str]) -> Mapping[str, list[str]]:
