@@ -180,11 +180,14 @@ run-wine:
 	@tests/tools/stage windows $(wine) python -m pytest -c tests/windows/pytest.ini
 	@$(run) tests/tools/stage wine $(warm) pytest $(no_hang) $(slowest) tests/wine
 
+# A demo looks for the code of keyops-agent in its own checkout, so links lead to this one.
 .PHONY: released-demos
 released-demos: setup ## Run each release's own demo against this checkout
 	@for archive in tests/released/demos/*.tar.xz; do \
 		folder=$(build)/released/$$(basename $$archive .tar.xz); printf '\n== %s ==\n' $$archive; \
-		rm -rf $$folder; mkdir -p $$folder; tar -xf $$archive -C $$folder --no-same-permissions; $(run) $$folder/demo/run; \
+		rm -rf $$folder; mkdir -p $$folder/$(build); tar -xf $$archive -C $$folder --no-same-permissions; \
+		ln -sr agent $$folder/; ln -sr $(build)/collections $$folder/$(build)/; \
+		$(run) $$folder/demo/run; \
 	done
 
 .PHONY: released-plays
