@@ -481,8 +481,6 @@ releases:
   1.2.0:
     changes:
       breaking_changes:
-      - merge - a copy that is given together with ``keyops_accept_rollback`` is trusted, and its bans become permanent. Merge agents' copies in a separate run.
-      - rotate, status, audit - certificates from a banned or revoked CA count as revoked, and no new one is installed. For a CA key banned earlier, repeat ``compromise``.
       - audit - also audits the keys of the file and token CAs that the inventory
         names. Expect new findings.
       - audit - fails by default while a declared key has a revoked certificate (KL049).
@@ -495,6 +493,8 @@ releases:
         that cannot be entered is an error, and no longer counts as absent.
       - deposit, decide, key_destruction - a migrated vault is refused, and so is
         a deposit from a rolled-back one. Use the new vault, or accept the rollback.
+      - merge - a copy that is given together with ``keyops_accept_rollback`` is trusted,
+        and its bans become permanent. Merge agents' copies in a separate run.
       - policy - ``agents`` and ``complete_handover`` refuse a change that takes a
         recovery group below the policy's minimum.
       - 'policy - ``retire_host`` refuses ``destroy_unarchived`` if the policy requires
@@ -515,17 +515,14 @@ releases:
         that may have encrypted data. Set ``old_keys: expendable`` for that.'
       - 'rotate, compromise - a replaced RSA key for SSH is kept, because age may
         use it. Remove a stolen one yourself, or set ``old_keys: expendable``.'
+      - rotate, status, audit - certificates from a banned or revoked CA count as
+        revoked, and no new one is installed. For a CA key banned earlier, repeat
+        ``compromise``.
       - services - a unit that is reloading is notified once it has finished. After
         60 seconds, the run fails and keeps the old key.
       - services - without ``verify``, the run fails unless a restarted service is
         still running after ``keyops_settling_time`` (10 seconds; 0 disables this).
       bugfixes:
-      - provision - reports the mistakes in items in the same way with and without a policy.
-      - recover, restore_host - warn if a certificate is restored without its chain.
-      - request, compromise - the printed commands include the request's ID and the key's owner where those are needed.
-      - rotate - completes an interrupted switch on an HSM even if the host has been reinstalled or restored since.
-      - schedule - lost keys reach ``KEYOPS_FAILED_KEYS`` and the metric ``keyops_job_keys_failed``, and no longer count as pending.
-      - status - a key is no longer shown as not verified once no service needs it.
       - acme issuer - a certificate is not ordered again when the CA briefly reports
         its order as missing.
       - age identities - a post-quantum or plugin identity at the top of a file stays
@@ -572,12 +569,17 @@ releases:
         rule in the section where it was written.
       - provision - check mode no longer fails on a token whose initialization was
         interrupted.
+      - provision - reports the mistakes in items in the same way with and without
+        a policy.
       - provision, archive, rotate - the keys of a person who has left stay theirs
         when their items get another owner; their successors are discarded.
       - provision, rotate - declaring a copy of an archived key no longer lets a later
         run generate a new key in place of the lost original.
+      - recover, restore_host - warn if a certificate is restored without its chain.
       - recovery_request - accepts a destination that begins with ``PKCS11:`` in upper
         case.
+      - request, compromise - the printed commands include the request's ID and the
+        key's owner where those are needed.
       - restore_host - creates a new recovery request if the token of the open one
         has been replaced, or has another URI.
       - restore_host - no longer fails on the open request of an interrupted recovery
@@ -590,9 +592,14 @@ releases:
         and age identities. A successor that is a copy of the key in use is reported.
       - rotate - an old signing key on a token is destroyed only if the new key works,
         and an interrupted switch is completed.
+      - rotate - completes an interrupted switch on an HSM even if the host has been
+        reinstalled or restored since.
       - rotate - renews the certificate of a key whose URI has ``id=``.
       - rotate - tries a certificate again that ``provision`` rolled back, and knows
         the revocations of every task that was given the vault.
+      - schedule - lost keys reach ``KEYOPS_FAILED_KEYS`` and the metric ``keyops_job_keys_failed``,
+        and no longer count as pending.
+      - status - a key is no longer shown as not verified once no service needs it.
       - status, audit - no longer report a recovered key as not seen. ``status`` tells
         a key that only lacks its certificate from a lost one.
       - tokens - a certificate on a token is kept current, and is removed with its
@@ -671,13 +678,15 @@ releases:
         are faster. To upgrade from 1.1.0, run ``vault`` (for a vault server) and
         then ``provision``; see ``docs/how-to/upgrade.md``.
       security_fixes:
-      - merge - restores bans, freezes, departures, host states and revocations after a rollback. If you have restored a backup, merge the newer copy again with ``keyops_accept_rollback``, or repeat each later ``compromise`` and ``retire_host``.
       - agents - a successor no longer gets the shares of two departing agents if
         the inventory changes during their handovers.
       - disk keys - re-encrypt a volume with ``cryptsetup reencrypt --key-slot N``.
         Without that option, an exposed disk key gets a slot for the new volume key.
       - lost_key_info - the host loads only the PKCS#11 libraries that the task names,
         and not those in the vault's notes.
+      - merge - restores bans, freezes, departures, host states and revocations after
+        a rollback. If you have restored a backup, merge the newer copy again with
+        ``keyops_accept_rollback``, or repeat each later ``compromise`` and ``retire_host``.
     fragments:
     - 1.2.0.yml
     - certificates.yml
@@ -692,3 +701,337 @@ releases:
         name: declared_keys
         namespace: null
     release_date: '2026-12-31'
+  1.3.0:
+    changes:
+      breaking_changes:
+      - audit - passed although a declared key that had been in service was gone,
+        or displaced by an older backup. It now fails by default (KL055, or KL031
+        for an archived key). Follow the finding's remedy.
+      - audit - passed although clients were referred to an expired CRL. It now fails
+        by default (KL053). Run ``rotate``, and publish the new CRL.
+      - compromise - succeeded with a CRL that could lack revocations, if the CA's
+        records were lost. It now bans and replaces the key, and then fails. Restore
+        the records, and keep them in a persistent directory.
+      - keyops-agent - ``check`` and ``renew`` overlooked a key whose certificate
+        was missing, and ``enrol`` could replace a missing key with one that decrypts
+        no share. They now fail. Restore the file from the agent's backup.
+      - playbooks - a controller without state took a restored vault for current,
+        and could destroy keys or miss bans. Every check for a rollback now also uses
+        ``keyops_expected_heads``, which must be valid, and the host's receipts. Accept
+        a rollback with ``merge``.
+      - provision - succeeded without enforcing a ``keyops_policy`` in ``group_vars``
+        or ``host_vars`` next to the importing playbook. With ``keyops_strict``, it
+        now fails. Move the policy to the inventory.
+      - provision, rotate - a key that had lost its label on a YubiHSM was taken for
+        a leftover or a successor, and could be destroyed. It is now kept. For a rotated
+        key, the run fails and names the label to restore.
+      - provision, rotate - a token that lets a decryption key sign could pass its
+        test by rejecting malformed input. A new key or successor there is now refused.
+        To use the token anyway, add the ``accept_findings`` line from the error.
+      - provision, rotate - after a restore from before the last rotation, they certified
+        the former key and hid the loss of the current one. They now fail with ``KeyLost``
+        and its remedies. A rollback of both key and certificate still succeeds.
+      - provision, rotate - for ACME, an IP address in ``names`` became the common
+        name, which Let's Encrypt refuses. New certificates have the first host name
+        instead, or no subject. To keep the address with another ACME server, set
+        ``request.subject`` to the string ``CN=ADDRESS``.
+      - retire_host - destroyed the key of a CA that was still in use. It now keeps
+        a CA's key, and leaves its certificate valid. To end a CA with its host, set
+        ``destroy_unarchived`` in its item.
+      - rotate - in an NSS database, a switch destroyed the successor, and could destroy
+        the old key too. On a token that can neither copy nor relabel keys, it could
+        not finish. Such a key now only has its certificate renewed, and fails if
+        it is due itself. Use a new label.
+      - rotate, key_rotation - destroyed a CA's old key, which alone can revoke its
+        certificates. It now stays unless it is banned. If its token cannot keep it,
+        as on SoftHSM2, the switch is refused. Use a second label, or set ``destroy_unarchived``
+        in the item.
+      - services - a restart of a systemd unit without a process, such as Debian's
+        ``postgresql``, passed while the service was down. The run now fails and restores
+        the previous key if a unit that it consists of does not come back. Without
+        such units, it warns unless the key has ``verify``.
+      - status - passed after a ``merge`` during a known rollback had left bans in
+        the copy, so stolen keys counted as valid. It now fails until ``merge`` restores
+        them, or dismisses them with ``keyops_dismiss_bans``.
+      - 'tokens - a decryption key could never be archived if its token wraps keys
+        but cannot copy them. As on other tokens that wrap, a new one is now extractable,
+        unless its item has ``archive: false`` (in private_key, ``archive: never``).'
+      bugfixes:
+      - all modules - an algorithm that FIPS mode refuses is reported for one key
+        or file, with an alternative, and no longer as an internal error, a damaged
+        key or a wrong passphrase. The class is ``AlgorithmUnavailable`` for a key,
+        and ``DataUnsupported`` for data. A recovery request for such a key is refused
+        before the agents are asked.
+      - all modules - with SELinux, a new file or directory gets the type that the
+        policy gives its path, unless its directory has a custom label. It inherited
+        its directory's type, so a confined service could not read the key. Existing
+        and replaced files keep their labels; correct wrong ones with ``restorecon
+        -R``.
+      - audit - KL049 reports a certificate's own revocation even if its CA is revoked
+        too, as ``rotate`` does.
+      - audit, compromise - an age identity or WireGuard key no longer ends the search
+        of a host in FIPS mode. It is named as not identified, and keeps an incident
+        open if a stolen key has its algorithm.
+      - by_issuer, crl_renewals, key_options and card_certificates filters - an item
+        with an issuer and an empty ``request`` gets an error that names it, instead
+        of a ``TypeError``.
+      - certify role - if the host that submits a batch of CSRs fails, the other hosts
+        name it in their error and continue with their other issuers.
+      - compromise - a departure revokes the certificate of a signing key that got
+        its ``key_owner`` after its host was renamed.
+      - compromise - revokes on the CA's host also if the inventory sets no ``ansible_connection``
+        for it. The revocation ran on the controller, and failed.
+      - data_recovery - S/MIME messages and EFS files with RSA PKCS#1 v1.5 are decrypted
+        where FIPS mode permits that.
+      - disk_keys - enrols LUKS volumes if the host or the controller is in FIPS mode.
+        Such a key is archived with P-256, and earlier releases cannot recover it.
+        Existing disk keys stay valid; a host in FIPS mode needs pycryptodomex 3.21
+        to recover them.
+      - hold, decide - for an email address that is not a key owner, the error lists
+        the IDs of its keys. The former remedy selected all keys of their owner.
+      - hsm_token, private_key, host_retirement - a host whose token keys only an
+        older release has recorded counts as a key's user even if the archive records
+        are damaged, or the host has registered another key at the same location.
+      - key_archive - if a recovered, unextractable key needs a handover to new agents,
+        ``remedies`` includes the playbook ``agents``.
+      - key_certificate, provision, rotate, retire_host - a certificate that your
+        own task has revoked is no longer installed after a rollback, listed under
+        "Not revoked", or counted for the warning about different decryption keys
+        for one address.
+      - keyops-agent - advises restoring missing keys, instead of enrolling again.
+      - keyops-agent - remembers a key file that ``enrol --key`` puts outside the
+        directory, also for an agent without a card.
+      - keyops-agent and the playbooks for agents - the directory of an agent with
+        a card works after it was copied to another path or system.
+      - keyops_keys - ``retire_host``, ``rotate`` and ``deliver`` accept all spellings
+        of ``state``, ``usage`` and ``algorithm`` that ``provision`` accepts, such
+        as ``Absent``.
+      - keyops_keys - a single path in ``certificates`` is no longer split into characters
+        when the key has a ``request`` and may be destroyed.
+      - merge, vault_merge - a trusted copy is no longer refused because it has statements
+        of a successor who never became an agent. They are named in a warning, and
+        are not merged.
+      - playbooks - during a known rollback, the report of a missing key says to merge
+        first. Receipts cause no warning about events whose loss was accepted.
+      - playbooks - the summary gives the cause if sudo has ``requiretty``, or if
+        pip cannot reach a package index.
+      - playbooks and roles - a host's last failure has the ``error_class`` of its
+        cause again, now also with ``keyops_serial`` and where a role finishes the
+        other keys first.
+      - prepare - all users can read a new virtual environment, whatever root's umask
+        is.
+      - provision - a decryption key that its token cannot wrap for archiving is refused
+        before it is generated, instead of afterwards.
+      - provision - the advice for a changed ``algorithm`` says that the key's URI
+        must first lose ``id=``.
+      - provision - with ansible-core 2.17, no longer fails with a templating error
+        when keys need further tasks, as for a CA on another host.
+      - provision role - a staged key that cannot be moved into service no longer
+        keeps the services of other keys from being updated.
+      - provision, private_key - a key is no longer reported as lost because another
+        attached token with the same label has a key of that name.
+      - provision, rotate - a host without pycryptodomex no longer generates a key
+        that it then cannot archive.
+      - provision, rotate, archive - the first run of a renamed host with a key on
+        a token warns of its former name.
+      - recovery_agents - if a group has lost its quorum for an unfrozen key that
+        another group can recover, ``agents`` names the key instead of failing on
+        every run. A key that signs cannot be archived again.
+      - recovery_agents - if a group has lost its quorum for an unused disk key, the
+        key's other groups are asked to approve destroying its replaced shares. The
+        playbook ``agents`` failed on every run with "Old shares remain".
+      - recovery_agents - the letters that a recovery request has written are ``new``
+        in the module's next run, so that a job that mails new letters gets them,
+        as in 1.1.0.
+      - recovery_request, key_recovery - a host in FIPS mode recovers keys into a
+        token whose RSA-OAEP has only SHA-1.
+      - request, recover - a key that is recovered under the label of a predecessor
+        gets the PIN of its item, even if the item's URI has ``id=``.
+      - retire_host, private_key - a key on a shared HSM and its old keys stay while
+        another host declares the label with the same ``shared_hsm``. They were destroyed
+        if that host was not provisioned yet, or had joined after a rotation. A host
+        that joins late now also keeps the old keys archived, and takes part in their
+        retention.
+      - rotate - a renewed root keeps its serial number if its authority key identifier
+        names that, so the certificates of an easy-rsa CA stay valid.
+      - rotate - an unreachable CA that has nothing due no longer fails the hosts
+        that it has certified.
+      - rotate - check mode no longer fails for the CRL of an expired CA with ``host``
+        that the same run would renew. The error for a CA that is not provisioned
+        yet has a remedy.
+      - rotate - no longer discards a key that only has the name of a successor. The
+        rotation waits until you remove that key, and fails if it cannot wait.
+      - rotate - notices when a CA with ``host`` has a new key. Under the same root,
+        its certificates are then due, and one run works from the root down. If its
+        root key has changed without a ban, ``rotate`` warns and ``status`` lists
+        the certificates.
+      - rotate - on a token, a relabelled copy is tested before its original is destroyed,
+        and an interrupted relabelling no longer loses the public key.
+      - rotate - while the switch of a key on a shared HSM waits for a host, the other
+        hosts' due certificates are renewed for the key in use. They used to expire.
+      - status - for a rotated key that is back in use, prints the command that replaces
+        it. A plain ``rotate`` keeps such a key until it is due.
+      - tokens - RSA keys and certificates can be created with Yubico's YubiHSM library
+        2.6. A first key there keeps its label and ID without the library's separate
+        object.
+      - tokens - a private key is no longer destroyed only because its label is ``keyops-unfinished``
+        or ``keyops-removed``. Unless the host has noted it, or a working copy remains,
+        it stays, and a warning names it.
+      - tokens - an RSA key that is limited to PKCS#1 v1.5 enters the signing register,
+        and gets its certificate.
+      major_changes:
+      - Of the 20 breaking changes of 1.2.0, the following four are taken back, wholly
+        or in part. The other 16 stand.
+      - Taken back - ``compromise`` no longer refuses a departure because the person
+        owns a server's certificate whose item has no services. It revokes the personal
+        certificates, and spares and names the server's. ``rotate`` fails for that
+        key only once its certificate is due or revoked.
+      - Taken back in part - ``audit`` still covers the keys of CAs, but no longer
+        fails by default for the mode or owner that a checkout gives to an encrypted
+        one. That finding is ``low``.
+      - Taken back in part - ``merge`` no longer trusts a copy because of ``keyops_accept_rollback``
+        if the controller has followed the vault's log and knows of no rollback. A
+        variable that was left set made the bans of a rehearsal permanent.
+      - 'Taken back in part - only a ban, or a revocation for ``keyCompromise``, makes
+        all certificates from a CA''s key count as revoked. Any other revocation affects
+        only the chains that contain the revoked certificate. In both cases, ``rotate``
+        keeps a key with ``reuse_key``. Repeat any task that has revoked a CA''s certificate
+        for ``keyCompromise`` without banning its key: the vault lacks that reason.'
+      minor_changes:
+      - The controller no longer compiles the collection's filters, lookups and optional
+        features again for every host.
+      - Vault servers - the workers of a run take turns at the event log, so an event
+        takes about four HTTP requests even with 50 forks. Small tasks open fewer
+        connections. A run warns if the log loses events while it runs.
+      - '``archive`` runs fewer tasks for each host, and so do ``provision`` and ``rotate``
+        with a CA on a host or token. The numbers of ``ok`` and ``skipped`` tasks
+        in the recap change accordingly.'
+      - '``provision``, ``rotate`` and ``archive`` send fewer requests to a vault
+        server, because a task no longer reads the same objects repeatedly.'
+      - agents lookup - a relative directory is also found next to the inventory.
+        Write ``'agents'`` without ``inventory_dir``, which fails in AWX.
+      - ansible-core 2.16, which RHEL 10 and Ubuntu 24.04 ship, is supported.
+      - audit - reports a CRL that expires soon (KL054, medium). The expiry of a CRL
+        that is not known to be used is only ``info``.
+      - audit - shows each host's FIPS mode (``fips_mode`` of private_key_info), and
+        reports a FIPS host whose modules run outside that mode (KL057, medium). ``prepare``
+        warns that the ``cryptography`` for post-quantum keys does so.
+      - audit - writes ``junit.xml``, with one test case for each finding, for GitLab
+        and Jenkins. The filter ``audit_report`` has the form ``junit``.
+      - csr, key_certificate - ``path_length`` and ``name_constraints`` limit a CA,
+        also in an item with the purpose ``ca``.
+      - hsm_info - ``rehearse`` takes test keys through generation, a CSR, rotation,
+        archiving and recovery on your own device, and reports what works and with
+        which options.
+      - issuer authority, signed_certificates, revoked_certificates - ``offline``
+        declares a CA whose host or key is usually absent. Its CRL lasts a year, ``rotate``
+        and ``status`` report when it is needed, and its absence fails neither ``rotate``
+        nor ``audit`` until something expires.
+      - keyops-agent - answers a letter that is given in place of a command, and shows
+        a menu on a terminal if there are no arguments. ``show`` without a letter
+        lists the letters on the vault server.
+      - keyops-agent - each release includes ``keyops-agent.exe`` for Windows, with
+        its SHA-256 checksum. It needs no Python, and is not signed.
+      - keyops-agent - finds a directory that was restored too deep, makes it private
+        again if the copy lost its modes, and finds a card's library at another path.
+        ``check --card-library`` records a library that it does not find.
+      - keyops-agent - reports missing keys and cards, frozen keys and other obstacles
+        before the first prompt, with remedies for agents. ``no`` stops at any prompt,
+        and a very weak new passphrase gets a warning.
+      - keyops-agent - runs on Windows without WSL, also as ``keyops-agent.exe``.
+        It was tested only under Wine. Hosts and the controller still need a POSIX
+        system.
+      - keyops-agent - shows the names in the certificates of a letter's keys, its
+        deadline, and what is not verified.
+      - keyops_keys - ``ca_file`` and ``crl_file`` maintain files with the roots in
+        ``keyops_trusted_roots`` and the CRLs of all CAs under them. ``provision``,
+        ``rotate`` and ``compromise`` update them and notify the key's services. ``keyops_crls``
+        lists the CRLs of other issuers.
+      - keyops_keys, private_key - ``extractable`` lets the vendor's backup include
+        a new CA key on a token, if the policy's rule ``extractable`` is ``allowed``.
+        The audit reports such keys (KL051, info). For any other signing key, the
+        option causes a warning. So does a new CA key that the backup cannot include,
+        as on a YubiHSM 2.
+      - keyops_keys, private_key, recovery_request - with ``through_memory``, a decryption
+        key is archived and recovered on a token that can import keys but not wrap
+        them. For such keys, private_key has the option ``key_owner``, and key_recovery
+        has ``recovery_groups``. Agents need 1.3.0 to approve the recovery. The policy's
+        rule ``through_memory`` can forbid the option, and the audit reports such
+        keys (KL052, info).
+      - merge, vault_merge - restore archives and notes from a copy that ``accept_rollback``
+        or ``accept_new_vault`` vouches for. ``restored`` counts them, and ``not_restored``
+        names every object that stays in the copy.
+      - playbooks - ``provision``, ``rotate``, ``archive``, ``audit``, ``status``,
+        ``request`` and ``recover`` set the job artifact ``keyops_result``, with the
+        outcome, counts, failed keys, the request's ID and the head of the event log.
+      - playbooks - a blank survey answer means "not set" for optional variables such
+        as ``keyops_former_host``. Errors name a variable that must not be blank,
+        and a CA's host that a job slice lacks.
+      - playbooks - warn of ignored ``keyops_`` variables in ``group_vars`` and ``host_vars``
+        next to the playbook that imports them.
+      - prepare - pycryptodomex is required only on hosts that archive keys with a
+        threshold of 2 or more. If the distribution lacks it, its wheel is installed
+        in the virtual environment, also from ``keyops_wheels``. RHEL no longer needs
+        EPEL.
+      - private_key_info - each item of ``installed_certificates`` has its ``chain``.
+      - provision, archive, status, audit - if a host is replaced under a new name
+        and gets another key for the same location and ``key_owner``, they name the
+        former host and the command that recovers its key (KL056, medium).
+      - provision, rotate - warn of a certificate that can expire between two daily
+        runs, and of a new server certificate that Apple's systems or browsers reject.
+      - provisioned_keys - ``key_errors`` has the error of each failed key.
+      - retire_host - the time to retire hosts that have left the inventory grows
+        linearly with their number.
+      - revoked_certificates - a CA's former key keeps revoking and signing its CRL
+        (``former_crls``) unless it is banned, also in the playbooks. ``rotate`` reports
+        when it can be removed. ``{key_id}`` in a CA's URL options gives each key
+        its own URL.
+      - rotate - registers the signing keys, archives the keys and stores the certificates
+        that a restored vault lacks, and names them in ``keyops_rotation.recorded``.
+        ``archive`` registers missing signing keys in files.
+      - signed_certificates - ``purpose`` and ``names`` supply what the CSR of another
+        device lacks.
+      - status - lists the keys that runs have found missing or displaced by an older
+        backup, each with its remedy.
+      - status - states when it had no head with which to detect a restored backup.
+      - status, audit - list the hosts that the vault knows and the inventory lacks,
+        including those with only signing keys. This fails no run.
+      - tokens - signing keys are generated, certified, rotated and removed on a NetHSM
+        and on a TPM (tpm2-pkcs11). A new RSA key on a TPM causes a warning if it
+        cannot create the RSA-PSS signatures that TLS 1.3 needs. No physical device
+        was tested.
+      - validate - this new playbook checks the keys, issuers, recovery groups and
+        policy of every host without connections or secrets.
+      - vault_certificates - if the role refuses the type of a key, the error has
+        the command that corrects the role.
+      release_summary: A key is destroyed only for a stated reason, a restored vault
+        regains what a newer copy has, and a private CA can keep its root offline
+        and distribute its roots and CRLs. The release adds support for more HSMs,
+        TPMs, FIPS mode, SELinux, ansible-core 2.16, jobs in AWX and CI, and recovery
+        agents on Windows; ``docs/reference/supported.md`` says how each was tested.
+        To upgrade from 1.2.0, run ``vault`` (for a vault server) and then ``provision``;
+        ``docs/how-to/upgrade.md`` lists the special cases.
+      security_fixes:
+      - merge, vault_merge - restore the signing register and the notes about hosts'
+        keys and certificates. After a restore from backup, a signing key could be
+        archived, and ``compromise`` could miss a stolen key. If you have restored
+        a backup, merge the newer copy again.
+      - playbooks - if a template fails, the closing summary and the report of ``compromise``
+        no longer repeat the variable that older versions of Ansible quote, which
+        may contain literal passphrases.
+      - prepare - warns if sudo's input log (``log_input``) records the PINs and passphrases
+        that modules receive. If your hosts have that log, exempt the account and
+        change those secrets.
+    fragments:
+    - agent-exe.yml
+    - agents.yml
+    - certificates.yml
+    - corrected-results.yml
+    - hardened-hosts.yml
+    - jobs.yml
+    - release-summary.yml
+    - restored-vaults.yml
+    - speed.yml
+    - taken-back.yml
+    - tokens.yml
+    release_date: '2027-01-01'
