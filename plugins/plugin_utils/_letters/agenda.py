@@ -283,7 +283,7 @@ class _AgendaBuilder:
         return {key_id for key_id in keys if keys[key_id].key.was_frozen and keys[key_id].is_recoverable}
 
     def _describe_unfrozen_key(self, key_id: str) -> str:
-        """Return the note for such a key that no change of agents can reach."""
+        """Return the note for an unfrozen key with a group that has lost its quorum."""
         note = (
             f"The unfrozen key {key_id[:16]} keeps a group that has lost its quorum, and any replaced shares. "
             "Another group can recover it. It can be archived again only if it does not sign."
