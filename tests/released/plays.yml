@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 # The settings of `make released-plays` (README.md).
 ---
-last_release: "6be15c1"
+last_release: "d78ad33"
 
 # By release, the tests and scenarios that must fail, because they expect a wrong result or allow no addition.
 differences:
@@ -78,8 +78,10 @@ tests:
   - test_letters_in_two_runs
   - test_limit
   - test_lost_quorum
+  - test_memory_leaks
   - test_names_from_facts
   - test_new_ca_fleet
+  - test_offline_root
   - test_openbao_acme
   - test_openbao_duties
   - test_outcomes
@@ -92,13 +94,16 @@ tests:
   - test_resharing
   - test_retention
   - test_revocation
+  - test_runner_jobs
   - test_schedule
   - test_schedule_duty
   - test_serial
   - test_services_fleet
   - test_status
+  - test_stock_hosts
   - test_tls_guide
   - test_token_life
   - test_token_modules
   - test_typed_keys
+  - test_validate
   - test_vault_secret_id

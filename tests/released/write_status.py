@@ -9,6 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from faults import outside
+from plays import story
 from recording import Fleet
 
 
@@ -58,6 +59,23 @@ def write_uncertified_key() -> None:
     fleet.finish()
 
 
+def write_missed_keys() -> None:
+    """Let a run miss two certificates: ``lost`` without its key, and ``swapped`` with another key in its place."""
+    fleet = Fleet("missed-keys")
+    host = fleet.add_host("web1")
+    items = {name: fleet.add_key(host, name, "authentication") for name in ("lost", "swapped")}
+    fleet.play("provision")
+    certified = {item["key"]: outside.key_id(Path(item["key"])) for item in items.values()}
+    for item in items.values():
+        Path(item["key"]).unlink()
+        Path(item["certificate"]).unlink()
+    other_key = ["-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256"]
+    story.openssl("genpkey", *other_key, "-out", items["swapped"]["key"])
+    items["swapped"]["issuer"] = False
+    fleet.play("rotate", succeeds=False)
+    fleet.finish(certified=certified)
+
+
 def write_reassigned_key() -> None:
     """Name another owner in the item of a person who has left."""
     fleet = Fleet("reassigned")
@@ -92,6 +110,7 @@ def main() -> None:
     write_reported_revocation()
     write_rollback()
     write_uncertified_key()
+    write_missed_keys()
     write_reassigned_key()
     write_request_against_policy()
 

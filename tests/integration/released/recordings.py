@@ -26,6 +26,9 @@ _SUBJECTS = Path(__file__).parents[2] / "released/subjects"
 ARCHIVES = {path.name.removesuffix(".tar.xz"): path for path in sorted(_SUBJECTS.glob("*.tar.xz"))}
 #: Marks the tests of subjects that 1.1.0 did not have.
 SINCE_1_2 = pytest.mark.parametrize("scenarios", sorted(ARCHIVES.keys() - {"b7604eb"}), indirect=True)
+RELEASES_SINCE_1_3 = sorted(ARCHIVES.keys() - {"b7604eb", "6be15c1"})
+#: Marks the tests of subjects that 1.2.0 did not have.
+SINCE_1_3 = pytest.mark.parametrize("scenarios", RELEASES_SINCE_1_3, indirect=True)
 #: An object's ID on the token is a prefix of its key ID.
 ID_DIGITS = 40
 
@@ -37,6 +40,7 @@ class Recording:
         facts: What the writer noted for the tests, such as the inventory and key IDs.
         now: The time on the collection's clock, which starts just after the scenario was written.
         token_environments: By the name of each host that has a token, the variables with which SoftHSM finds it.
+        unreachable: The names of the hosts that do not answer.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -46,6 +50,7 @@ class Recording:
         agents = [story.Agent(path.name, path) for path in sorted(directory.glob("agents/*/"))]
         self.scene = story.Scene(directory, agents)
         self.token_environments: dict[str, dict[str, str]] = {}
+        self.unreachable: frozenset[str] = frozenset()
 
     def advance_clock(self, days: int) -> None:
         self.now += datetime.timedelta(days=days)
@@ -53,10 +58,23 @@ class Recording:
     def play(self, playbook: str, succeeds: bool = True, **variables: object) -> Outcome:
         """Run a playbook in this process with the recorded inventory, and assert whether it succeeds."""
         inventory = self.directory / "inventory.json"
-        site = Site(inventory, self.facts["shared"], self.facts["hosts"], token_environments=self.token_environments)
+        site = Site(
+            inventory,
+            self.facts["shared"],
+            self.facts["hosts"],
+            self.unreachable,
+            token_environments=self.token_environments,
+        )
         outcome = playbooks.play(site, Run(playbook, variables))
         assert outcome.succeeded == succeeds, outcome.message or outcome.screen
         return outcome
+
+    def read_certificate_state(self, host: str) -> str:
+        """Return the state that the status reports for a host's only certificate."""
+        path = self.directory / "status.json"
+        self.play("status", keyops_status_file=str(path))
+        (row,) = [row for row in json.loads(path.read_text())["installed"] if row["host"] == host]
+        return row["state"]
 
     def attach_token(self, hosts: Iterable[str] = ("mail1",)) -> TokenHost:
         """Give hosts the recorded token of mail1, for modules and playbooks."""

@@ -11,27 +11,32 @@ from luks import luks_images
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import released_disk_keys
 
-from .recordings import Load
+from .recordings import ARCHIVES, RELEASES_SINCE_1_3, Load
 
-pytestmark = pytest.mark.needs("cryptsetup-bin")
+#: Each release with each of its volumes.
+VOLUMES = [(release, "disk") for release in ARCHIVES] + [(release, "disk-p256") for release in RELEASES_SINCE_1_3]
+pytestmark = [
+    pytest.mark.needs("cryptsetup-bin"),
+    pytest.mark.parametrize(("scenarios", "volume"), VOLUMES, indirect=["scenarios"]),
+]
 
 
-def test_an_enrolled_volume_is_unchanged(load: Load) -> None:
-    old = load("disk")
+def test_an_enrolled_volume_is_unchanged(load: Load, volume: str) -> None:
+    old = load(volume)
     image = old.directory / "db1/data.img"
     released = image.read_bytes()
     assert not old.play("provision").changed
     assert image.read_bytes() == released
 
 
-def test_a_new_request_recovers_the_disk_key(load: Load) -> None:
-    old = load("disk")
+def test_a_new_request_recovers_the_disk_key(load: Load, volume: str) -> None:
+    old = load(volume)
     recovered = old.recover(old.facts["key_id"], "db1")
     assert luks_images.opens(old.directory / "db1/data.img", recovered.read_bytes())
 
 
-def test_an_approved_request_recovers_a_disk_key_that_is_then_rotated(load: Load) -> None:
-    old = load("disk")
+def test_an_approved_request_recovers_a_disk_key_that_is_then_rotated(load: Load, volume: str) -> None:
+    old = load(volume)
     key_id = old.facts["key_id"]
     image = old.directory / "db1/data.img"
     with old.open_vault() as vault:

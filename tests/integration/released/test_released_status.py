@@ -13,41 +13,35 @@ from faults import outside
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 
-from .recordings import SINCE_1_2, Load, Recording
-
-pytestmark = SINCE_1_2
+from .recordings import SINCE_1_2, SINCE_1_3, Load
 
 
-def read_state(old: Recording, host: str) -> str:
-    """Return the state that the status reports for a host's only certificate."""
-    path = old.directory / "status.json"
-    old.play("status", keyops_status_file=str(path))
-    (row,) = [row for row in json.loads(path.read_text())["installed"] if row["host"] == host]
-    return row["state"]
-
-
+@SINCE_1_2
 def test_a_certificate_from_a_banned_ca_is_replaced(load: Load) -> None:
     old = load("banned-ca")
-    assert read_state(old, "web1") == "revoked"
+    assert old.read_certificate_state("web1") == "revoked"
     old.play("rotate")
-    assert read_state(old, "web1") == "valid"
+    assert old.read_certificate_state("web1") == "valid"
 
 
+@SINCE_1_2
 def test_a_certificate_that_was_reported_as_revoked_is_replaced(load: Load) -> None:
     old = load("reported-revocation")
-    assert read_state(old, "web1") == "revoked"
+    assert old.read_certificate_state("web1") == "revoked"
     old.play("rotate")
     assert "OK" in old.verify_certificate("web1/www.pem")
 
 
+@SINCE_1_2
 def test_a_rollback_is_reported_until_the_rotation_succeeds(load: Load) -> None:
     old = load("rollback")
-    assert read_state(old, "web1") == "rolled_back"
+    assert old.read_certificate_state("web1") == "rolled_back"
     (old.directory / "web1/works").touch()
     old.play("rotate")
-    assert read_state(old, "web1") == "valid"
+    assert old.read_certificate_state("web1") == "valid"
 
 
+@SINCE_1_2
 def test_a_key_without_a_certificate_is_known_to_be_present(load: Load) -> None:
     with load("uncertified").open_vault() as vault:
         (key,) = observed_keys.read_all(vault, ["web1"])["web1"].values()
@@ -55,10 +49,12 @@ def test_a_key_without_a_certificate_is_known_to_be_present(load: Load) -> None:
     assert key.seen
 
 
+@SINCE_1_2
 def test_a_reassigned_key_is_not_exempt_like_a_departed_owners(load: Load) -> None:
-    assert read_state(load("reassigned"), "desk1") == "revoked"
+    assert load("reassigned").read_certificate_state("desk1") == "revoked"
 
 
+@SINCE_1_2
 def test_a_request_against_the_policy_keeps_its_letters_and_is_carried_out(load: Load) -> None:
     old = load("against-policy")
     host = old.scene.machine("rescue")
@@ -75,6 +71,7 @@ def test_a_request_against_the_policy_keeps_its_letters_and_is_carried_out(load:
     assert outside.key_id(host.folder / "mail.key") == old.facts["key_id"]
 
 
+@SINCE_1_2
 def test_a_recorded_web_server_is_listed_once_the_inventory_lacks_it(load: Load) -> None:
     old = load("rollback")
     old.facts["hosts"]["web9"] = old.facts["hosts"].pop("web1")
@@ -82,3 +79,14 @@ def test_a_recorded_web_server_is_listed_once_the_inventory_lacks_it(load: Load)
     old.play("status", keyops_status_file=str(path))
     (row,) = json.loads(path.read_text())["unlisted_hosts"]
     assert (row["host"], row["archived_key_count"]) == ("web1", 0)
+
+
+@SINCE_1_3
+def test_the_keys_of_missing_certificates_are_remembered(load: Load) -> None:
+    old = load("missed-keys")
+    with old.open_vault() as vault:
+        keys = observed_keys.read_all(vault, ["web1"])["web1"]
+    assert not observed_keys.list_certified(keys)
+    assert observed_keys.list_last_certified(keys) == old.facts["certified"]
+    swapped = old.directory / "web1/swapped.key"
+    assert keys[str(swapped)].seen_key == outside.key_id(swapped)
