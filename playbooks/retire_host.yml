@@ -31,7 +31,6 @@
   vars_files: [vars/samples.yml, vars/inventory_dir.yml, vars/recovery_groups.yml, vars/incident.yml]
   vars:
     __keyops_host_exists: "{{ not (keyops_host_is_gone | default(false) | bool or keyops_rebuilt | default(false, true) | bool) }}"
-    __keyops_retires_play_hosts: true
     __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([]) }}"
     # The second list adds the certificates that follow from the issuer.
     __keyops_declared: "{{ __keyops_keys + __keyops_keys | keyops.lifecycle.key_options('key_rotation', keyops_issuer | default({})) }}"
@@ -64,6 +63,9 @@
         policy: "{{ keyops_policy | default(omit) }}"
         vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
+        _retirement:
+          results: "{{ __keyops_retirement.results }}"
+          hosts: "{{ ansible_play_hosts }}"
       check_mode: true
       changed_when: false
       diff: false

@@ -6,18 +6,11 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import Options
 from ansible_collections.keyops.lifecycle.plugins.modules.private_key import ARGUMENT_SPEC
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_key import run
-
-#: The playbook retire_host sets this variable: all hosts of its play give up their keys.
-_RETIRES_PLAY_HOSTS = "__keyops_retires_play_hosts"
-_REMOVES_DELIVERED = "__keyops_removes_delivered"
 
 
 class ActionModule(LifecycleAction):
@@ -30,10 +23,4 @@ class ActionModule(LifecycleAction):
     )
     vault_guard = VaultGuard
     may_make_vault = True
-
-    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
-        if self._variables.get(_RETIRES_PLAY_HOSTS):
-            return run(task, retiring=self._variables["ansible_play_hosts"], occasion="retirement")
-        if self._variables.get(_REMOVES_DELIVERED):
-            return run(task, occasion="delivery")
-        return run(task)
+    process = staticmethod(run)

@@ -101,8 +101,9 @@ options:
     description:
       - The current recovery groups, in the same format as for M(keyops.lifecycle.key_archive). A key that may have
         encrypted data is removed only if their agents can recover it.
-      - If empty, the agents of the key's archive are assumed to be current.
-      - In both cases, agents do not count if the vault records that they are lost or have left.
+      - If empty, the C(keyops_recovery_groups) of all hosts count, as for the playbook C(status). If there are none
+        either, the agents of the key's archive are assumed to be current.
+      - Agents do not count if the vault records that they are lost or have left.
     type: list
     elements: dict
     default: []

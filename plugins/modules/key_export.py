@@ -340,6 +340,12 @@ results:
       description: Path of the message with the generated password. V(null) if there is none on the host.
       type: str
       returned: success
+    _recipients:
+      description: Internal. The IDs of the keys that open the export. V(null) if it is not known to be intact.
+      type: list
+      elements: str
+      returned: success
+      version_added: 1.4.0
     password_object:
       description: Name of the message with the generated password in the vault.
       type: str

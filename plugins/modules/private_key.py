@@ -30,6 +30,15 @@ options:
       - Such keys also require O(recovery_groups). Give M(keyops.lifecycle.key_archive) the same values.
     type: str
     version_added: 1.3.0
+  _exports:
+    description: Internal. The results of the exports from which the role C(deliver) has derived O(keys).
+    type: list
+    elements: dict
+    version_added: 1.4.0
+  _retirement:
+    description: Internal. The results from which the playbook C(retire_host) has derived O(keys), and its hosts.
+    type: dict
+    version_added: 1.4.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
@@ -220,6 +229,8 @@ ARGUMENT_SPEC = {
     **_options.CURRENT_GROUPS,
     **_options.NEW_KEYS,
     "key_owner": {"type": "str", "no_log": False},
+    "_exports": {"type": "list", "elements": "dict"},
+    "_retirement": {"type": "dict"},
 }
 
 

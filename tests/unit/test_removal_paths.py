@@ -18,6 +18,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RemovalEvidence
+
 ROOT = Path(__file__).resolve().parents[2]
 KEY_REMOVAL = "module_utils/_key_access/key_removal.py"
 
@@ -232,6 +234,31 @@ SAFE = {
     "plugin_utils/_vault/named.py": {"NamedVault._destroy": PRIMITIVE},
 }
 
+#: By kind of evidence, the functions that check the fact. No others may build its value.
+CHECKERS = {
+    "Ban": {("plugin_utils/_removal/derived_removals.py", "find_bans")},
+    "OperatorRequest": {
+        ("module_utils/_generation/permits.py", "add_permit"),
+        ("module_utils/_stores/tokens/generation.py", "TokenStorage._finish_replacement"),
+        ("module_utils/_stores/tokens/rotation.py", "TokenRotation._require_permit"),
+        ("plugin_utils/_removal/retirement_evidence.py", "collect"),
+    },
+    "AcceptedLoss": {("plugin_utils/_rotation/rotation_evidence.py", "collect")},
+    "RecoverableArchive": {("plugin_utils/_removal/removal_check.py", "_judge_quorum")},
+    "VerifiedExport": {("plugin_utils/_removal/delivery_evidence.py", "_find_copies")},
+    "VerifiedDuplicate": {("module_utils/_stores/tokens/destruction.py", "destroy_duplicate")},
+    "ProvenSuccessor": {
+        ("module_utils/_rotation/key_switch.py", "finish"),
+        ("module_utils/_stores/tokens/rotation.py", "TokenRotation.check_successor"),
+        ("module_utils/_stores/tokens/rotation.py", "TokenRotation._move_pair"),
+        ("plugin_utils/_rotation/predecessor_plans.py", "find_successors"),
+    },
+    "RetiredHolder": {("plugin_utils/_removal/retirement_evidence.py", "collect")},
+    "UnusedSuccessor": {("plugin_utils/_rotation/rotation_evidence.py", "find_unused")},
+    "RehearsalKey": {("module_utils/_rehearsal/workspace.py", "Workspace._destroy_objects")},
+    "EarlierNote": {("module_utils/_stores/tokens/destruction.py", "_remove_private_key")},
+}
+
 #: By file and name, why a task that removes files cannot destroy the last copy of a decryption key.
 SAFE_TASKS = {
     ("playbooks/drill.yml", "Delete the key file"): "a test key that encrypts nothing, and has just been archived",
@@ -356,39 +383,28 @@ def test_each_function_of_key_removal_that_destroys_checks_its_permit():
     assert destructive <= _find_callers("_require_same_key")
 
 
-def test_only_private_key_authorizes_with_a_confirmation():
-    confirming = set()
-    for file, _scope in _find_callers("authorize"):
-        for scope, node in _walk(ast.parse(_read_sources()[file])):
-            is_authorize = isinstance(node, ast.Call) and ast.unparse(node.func).endswith("authorize")
-            if is_authorize and not ast.unparse(node).endswith("confirmed={})"):
-                confirming.add((file, scope))
-    assert confirming == {("module_utils/_generation/permits.py", "add_permit")}
+def test_only_the_code_that_checks_a_fact_builds_its_evidence():
+    kinds = [kind.__name__ for kind in RemovalEvidence.__subclasses__()]
+    assert {kind: _find_callers(kind) for kind in kinds} == CHECKERS
 
 
-def test_only_removal_check_supplies_the_confirmation():
+def test_evidence_is_decoded_only_from_the_controllers_relay():
+    assert _find_callers("removal_evidence.decode") == {
+        ("module_utils/_generation/permits.py", "add_permit"),
+        ("module_utils/_rotation/store.py", "Rotation.authorize_removal"),
+    }
+
+
+def test_only_encode_writes_the_message_that_carries_evidence():
+    assert _find_callers("EvidenceMessage") == {("module_utils/_key_access/removal_evidence.py", "encode")}
+
+
+def test_only_generation_sends_the_confirmation():
     senders = set()
     for file, source in _read_sources().items():
         if re.search(r"(call|send)\(\s*(\"confirmed\"|(\w+\.)*CONFIRMED\b)", source):
             senders.add(file)
-    controller = "plugin_utils/_operations/generation.py"
-    assert senders == {controller}
-
-    assigned = []
-    sent = []
-    for _scope, node in _walk(ast.parse(_read_sources()[controller])):
-        if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "confirmed":
-            assigned.append(ast.unparse(node.value).partition("(")[0])
-        if isinstance(node, ast.keyword) and node.arg == "confirmed":
-            sent.append(ast.unparse(node.value))
-        if isinstance(node, ast.Dict):
-            sent += [ast.unparse(value) for key, value in zip(node.keys, node.values) if _is_confirmed(key)]
-    assert assigned == ["removal_check.confirm"]
-    assert sent == ["confirmed"]
-
-
-def _is_confirmed(key: ast.AST | None) -> bool:
-    return isinstance(key, ast.Constant) and key.value == "confirmed"
+    assert senders == {"plugin_utils/_operations/generation.py"}
 
 
 def _walk_mappings(value: object) -> Iterator[dict]:

@@ -4,7 +4,8 @@
 """Obtain the permits for the keys that private_key is to destroy, and keep those that get none.
 
 Retirements, rotations and deliveries remove keys through items with ``state: absent`` that no operator has written.
-The controller therefore names the occasion, and only ``request`` makes an item the operator's request.
+The controller sends with each the ID of the key that it has checked, and its evidence. Any other key at that location
+stays. Only an item without such a check is the operator's request.
 """
 
 from __future__ import annotations
@@ -12,15 +13,32 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import PlannedAction
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal, removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import (
+    key_removal,
+    removal_evidence,
+    removal_reasons,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
+    OperatorRequest,
+    UnusedSuccessor,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import ProvisionRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 
-def depends_on_vault(removal: key_removal.Removal, request: ProvisionRequest) -> bool:
-    """Return whether a ban, or a note that the key was in use, may decide about its permit."""
-    occasion = request.get("occasion")
-    return occasion == "discarding" or (removal.is_ca and occasion in ("retirement", "retention"))
+def spare_if_unchecked(decision: PlannedAction, request: ProvisionRequest) -> PlannedAction:
+    """Return a planned action, unless a derived item would destroy another key than the one that was checked."""
+    removal = decision.removal
+    if removal is None or "checked" not in request:
+        return decision
+    checked = request["checked"].get(removal.key)
+    if checked and checked["key_id"] == removal.key_id:
+        return decision
+    warning = (
+        f"{removal.key}: the key {removal.key_id[:16]}... is kept, because it is not the one that this run has "
+        f"checked. Find out what has put it there, and then {offer('run again', 'repeat')}"
+    )
+    return PlannedAction(decision.spec, decision.existing, "leave", warning)
 
 
 def add_permit(decision: PlannedAction, request: ProvisionRequest) -> PlannedAction:
@@ -33,25 +51,22 @@ def add_permit(decision: PlannedAction, request: ProvisionRequest) -> PlannedAct
     if removal is None:
         return decision
 
-    permit = key_removal.authorize(removal, _describe(decision, removal, request), request.get("confirmed", {}))
+    evidence = removal_evidence.decode(request.get("confirmed", ()))
+    warning = None
+    if "checked" in request:
+        checked = request["checked"][removal.key]
+        evidence += removal_evidence.decode(checked["evidence"])
+        warning = checked["warning"]
+    else:
+        evidence.append(OperatorRequest(removal.key_id, decision.spec.key))
+    if not _is_own_successor(decision, removal):
+        evidence = [item for item in evidence if not isinstance(item, UnusedSuccessor)]
+
+    permit = key_removal.authorize(removal, evidence)
     if permit is None:
-        warning = removal_reasons.explain_kept(removal.key, removal.key_id, removal.is_ca)
+        warning = warning or removal_reasons.explain_kept(removal.key, removal.key_id, removal.is_ca)
         return PlannedAction(decision.spec, decision.existing, "leave", warning)
     return replace(decision, permit=permit)
-
-
-def _describe(decision: PlannedAction, removal: key_removal.Removal, request: ProvisionRequest) -> Circumstances:
-    """Return what the occasion and the controller's answer establish about a key."""
-    occasion = request.get("occasion", "request")
-    was_used = removal.key_id in request.get("used", ())
-    return Circumstances(
-        is_banned=removal.key_id in request.get("banned", ()),
-        # A retirement passes on a waiver for a CA's key only from that key's own item (retiring_cas.py).
-        is_named=occasion == "request" or (occasion == "retirement" and removal.is_waived),
-        has_verified_copy=occasion == "delivery",
-        is_superseded=occasion in ("retirement", "retention"),
-        is_unused=occasion == "discarding" and not was_used and _is_own_successor(decision, removal),
-    )
 
 
 def _is_own_successor(decision: PlannedAction, removal: key_removal.Removal) -> bool:

@@ -8,9 +8,9 @@
 2. For a key that may have, the flow asks the controller, which confirms the archive only if the current agents can
    recover it (plugin_utils/_removal/removal_check.py). If the task has a vault, the controller must also find no other
    user of a key on a token (plugin_utils/_removal/token_removal.py).
-3. ``authorize`` refuses a key that lacks that confirmation. It returns a ``Permit`` only if removal_reasons.py finds a
-   reason to destroy the key.
-4. The functions that destroy take a ``Permit``.
+3. ``authorize`` refuses a key that lacks that confirmation. It returns a ``Permit`` only if evidence about that very
+   key ID (removal_evidence.py) gives a reason to destroy it (removal_reasons.py).
+4. The functions that destroy take a ``Permit``. They leave a file that has changed since its key was identified.
 
 tests/unit/test_removal_paths.py fails for any other code that could destroy a key.
 """
@@ -18,8 +18,8 @@ tests/unit/test_removal_paths.py fails for any other code that could destroy a k
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
@@ -27,7 +27,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
+    RecoverableArchive,
+    RemovalEvidence,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 
 if TYPE_CHECKING:
@@ -87,8 +90,13 @@ class Removal:
 class Permit:
     """The permission to destroy one key. Only ``grant`` creates one."""
 
-    key_id: str
+    evidence: RemovalEvidence
     reason: removal_reasons.Reason
+
+    @property
+    def key_id(self) -> str:
+        """The ID of the only key that it covers."""
+        return self.evidence.key_id
 
 
 @dataclass(frozen=True)
@@ -188,45 +196,49 @@ def _gather_evidence(
     return evidence, unreadable
 
 
-def authorize(removal: Removal, known: Circumstances, confirmed: Mapping[str, str]) -> Permit | None:
+def authorize(removal: Removal, evidence: Sequence[RemovalEvidence]) -> Permit | None:
     """Return the permission to remove or overwrite a key, or None if there is no reason to destroy it.
 
-    Args:
-        known: What the caller has established in addition to ``removal``.
-        confirmed: By key ID, the digest of the archived copy that the controller has verified. It must equal the one
-            that this host stored when archiving the key: neither is enough alone.
+    The archive that the controller confirms must be the one that this host's receipt names: neither is enough alone.
 
     Raises:
         NotArchivedRefused: Data may be encrypted to the key, and its archive is not confirmed.
     """
-    is_confirmed = removal.sealed_key is not None and confirmed.get(removal.key_id) == removal.sealed_key
+    accepted = []
+    is_confirmed = False
+    for item in evidence:
+        if not isinstance(item, RecoverableArchive):
+            accepted.append(item)
+        elif item.key_id == removal.key_id and item.sealed_key == removal.sealed_key:
+            accepted.append(item)
+            is_confirmed = True
+
     if removal.needs_archive and not is_confirmed:
         raise NotArchivedRefused(
             f"{removal.key}: the key {removal.key_id[:16]}... may have encrypted data ({removal.reason}), and its "
             "archive is not confirmed, so it is neither removed nor replaced. Archive it with key_archive, or give "
             "destroy_unarchived: true to destroy it permanently"
         )
-    circumstances = replace(
-        known,
-        is_ca=known.is_ca or removal.is_ca,
-        only_signs=removal.reason is None,
-        is_loss_accepted=removal.is_waived,
-        is_recoverable=is_confirmed,
-    )
-    return grant(removal.key_id, circumstances)
+    return grant(removal.key_id, accepted, is_ca=removal.is_ca, only_signs=removal.reason is None)
 
 
-def grant(key_id: str, circumstances: Circumstances) -> Permit | None:
-    """Return the permission to destroy a key, or None if there is no reason to.
+def grant(
+    key_id: str, evidence: Iterable[RemovalEvidence], *, is_ca: bool = True, only_signs: bool = False
+) -> Permit | None:
+    """Return the permission to destroy a key, or None if no evidence about that key gives a reason to.
 
-    No archive is checked, so a key that may be the last copy of one that was in use goes through ``authorize``.
+    No archive is checked, so a key that may be the last copy of one that was in use goes through ``authorize``. By
+    default the key may be a CA's, and may have encrypted data.
     """
-    reason = removal_reasons.find_reason(circumstances)
-    return Permit(key_id, reason) if reason else None
+    for item in evidence:
+        reason = removal_reasons.find_reason(item, is_ca=is_ca, only_signs=only_signs)
+        if reason and item.key_id == key_id:
+            return Permit(item, reason)
+    return None
 
 
-def remove_file(permit: Permit, facts: KeyFacts, path: str, observed: safe_files.ExistingFile | None = None) -> None:
-    """Delete a key file that ``permit`` authorizes destroying; with ``observed``, only if it has not changed since."""
+def remove_file(permit: Permit, facts: KeyFacts, path: str, observed: safe_files.ExistingFile) -> None:
+    """Delete a key file, unless it has changed since it was ``observed`` to have the key with these facts."""
     _require_same_key(permit, facts.key_id)
     safe_files.remove(path, observed)
 

@@ -3,17 +3,20 @@
 
 """The closed list of reasons for which a private key may be destroyed (docs/reference/usage.md).
 
-``find_reason`` is pure. The controller plans with it, and key_removal.py issues no ``Permit`` without its answer.
+Each reason follows from a kind of evidence (removal_evidence.py), and key_removal.py issues no ``Permit`` without one.
+The controller plans with the same rules, through ``would_suffice``.
 
-- Every fact that gives a reason is false by default, so a key about which nothing is known stays.
+- A key about which nothing is known stays.
 - A reason is necessary, but never sufficient: the checks of archives, other users and the policy still apply.
 """
 
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass
+from collections.abc import Iterable
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_evidence
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RemovalEvidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 
@@ -28,49 +31,44 @@ class Reason(enum.Enum):
     NEVER_USED = "this collection generated it, and it never came into use"
 
 
-@dataclass(frozen=True)
-class Circumstances:
-    """What is established about a key that a run is about to destroy.
+_REASONS: dict[type[RemovalEvidence], Reason] = {
+    removal_evidence.Ban: Reason.BANNED,
+    removal_evidence.OperatorRequest: Reason.REQUESTED,
+    removal_evidence.AcceptedLoss: Reason.REQUESTED,
+    removal_evidence.RecoverableArchive: Reason.RECOVERABLE,
+    removal_evidence.VerifiedExport: Reason.COPY_REMAINS,
+    removal_evidence.VerifiedDuplicate: Reason.COPY_REMAINS,
+    removal_evidence.ProvenSuccessor: Reason.SUPERSEDED,
+    removal_evidence.RetiredHolder: Reason.SUPERSEDED,
+    removal_evidence.UnusedSuccessor: Reason.NEVER_USED,
+    removal_evidence.RehearsalKey: Reason.NEVER_USED,
+}
 
-    Attributes:
-        is_ca: Its usage, its certificate or an issuer shows that it is a CA's.
-        only_signs: It is known that no data was encrypted to it.
-        is_named: The operator's request is about this very key.
-        is_loss_accepted: The operator accepts the loss of some keys, such as an item's old keys, and it is among them.
-        is_recoverable: Today's agents can recover the archive that its host has sealed.
-        has_verified_copy: It was delivered or relabelled, and that copy was verified.
-        is_superseded: A proven successor has taken its place, or its host is retired.
-        is_unused: More than its name or label proves that this collection generated it, and never put it in use.
-        earlier_reason: The reason that this host noted before it was interrupted (leftover_notes.py).
+
+def find_reason(evidence: RemovalEvidence, *, is_ca: bool, only_signs: bool) -> Reason | None:
+    """Return the reason that some evidence gives to destroy its key, or None if it does not suffice for such a key.
+
+    Args:
+        is_ca: Whether the key's usage, its certificate or an issuer shows that it is a CA's.
+        only_signs: Whether it is known that no data was encrypted to the key.
     """
-
-    is_ca: bool = False
-    only_signs: bool = False
-    is_banned: bool = False
-    is_named: bool = False
-    is_loss_accepted: bool = False
-    is_recoverable: bool = False
-    has_verified_copy: bool = False
-    is_superseded: bool = False
-    is_unused: bool = False
-    earlier_reason: Reason | None = None
+    if isinstance(evidence, removal_evidence.EarlierNote):
+        return Reason[evidence.reason]
+    kind = type(evidence)
+    return _REASONS[kind] if _suffices(kind, is_ca, only_signs) else None
 
 
-def find_reason(key: Circumstances) -> Reason | None:
-    """Return the first reason to destroy a key, or None if it must stay."""
-    if key.is_banned:
-        return Reason.BANNED
-    if key.is_named or (key.is_loss_accepted and not key.is_ca):
-        return Reason.REQUESTED
-    if key.is_recoverable:
-        return Reason.RECOVERABLE
-    if key.has_verified_copy:
-        return Reason.COPY_REMAINS
-    if key.is_superseded and key.only_signs and not key.is_ca:
-        return Reason.SUPERSEDED
-    if key.is_unused:
-        return Reason.NEVER_USED
-    return key.earlier_reason
+def would_suffice(kinds: Iterable[type[RemovalEvidence]], *, is_ca: bool, only_signs: bool) -> bool:
+    """Predict whether there will be a reason to destroy a key, once these kinds of evidence are established."""
+    return any(_suffices(kind, is_ca, only_signs) for kind in kinds)
+
+
+def _suffices(kind: type[RemovalEvidence], is_ca: bool, only_signs: bool) -> bool:
+    if kind is removal_evidence.AcceptedLoss:
+        return not is_ca
+    if _REASONS[kind] is Reason.SUPERSEDED:
+        return only_signs and not is_ca
+    return True
 
 
 def explain_kept(location: str, key_id: str, is_ca: bool) -> str:

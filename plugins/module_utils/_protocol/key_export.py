@@ -113,6 +113,8 @@ class Row(_OptionalRow):
     certificates: int
     digest: str | None
     password_file: str | None
+    #: The IDs of the keys that are needed to open the export; None if it is not known to be intact.
+    _recipients: list[str] | None
 
 
 class UnrecordedExport(TypedDict):

@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
     StateDirOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import ChainLink
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.removal import EvidenceMessage
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
@@ -180,8 +181,7 @@ class CertificateVerdict(TypedDict, total=False):
 class OldKeyFacts(TypedDict, total=False):
     """What only the controller knows about the keys that a step may destroy."""
 
-    #: The IDs of the banned keys.
-    banned: list[str]
+    bans: list[EvidenceMessage]
     #: The IDs of the CAs' keys, including those that only an issuer shows to be one.
     ca_keys: list[str]
 

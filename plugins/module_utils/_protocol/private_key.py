@@ -5,8 +5,9 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal, TypedDict
+from typing import Any, TypedDict
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement, key_export
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
     ExistingKeyItem,
     PolicyOptions,
@@ -14,10 +15,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
     StateDirOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.removal import CheckedKey, EvidenceMessage
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
-
-#: Why a task's items destroy keys: the operator has written them, or a run has derived them for one of the others.
-Occasion = Literal["request", "delivery", "retirement", "retention", "discarding"]
 
 
 class KeyItem(ExistingKeyItem):
@@ -48,12 +47,21 @@ class KeyItem(ExistingKeyItem):
     shared_hsm: str | None
 
 
+class RetirementOption(TypedDict):
+    """The internal option ``_retirement``: the results of host_retirement, and all hosts that the run retires."""
+
+    results: list[host_retirement.Row]
+    hosts: list[str]
+
+
 class Options(StateDirOptions, PolicyOptions):
     """The module's options."""
 
     recovery_groups: list[dict[str, Any]]
     key_owner: str | None
     keys: list[KeyItem]
+    _exports: list[key_export.Row] | None
+    _retirement: RetirementOption | None
 
 
 class StoreDetails(TypedDict, total=False):
@@ -108,16 +116,12 @@ class ProvisionRequest(TypedDict, total=False):
     find_namesakes: bool
     #: Only predict a change, so that the controller can compare it with a policy.
     announce: bool
-    #: For the step ``confirmed``: by key ID, the digest of the sealed key that the controller found in the vault.
-    confirmed: dict[str, str]
+    #: For the step ``confirmed``: the archives that today's agents can recover.
+    confirmed: list[EvidenceMessage]
     #: The IDs of the keys on tokens that no other host has. If it is given, no other key on a token is destroyed.
     unshared: list[str]
-    #: By default ``request``.
-    occasion: Occasion
-    #: For the step ``confirmed``: those of the ``undecided`` keys that are banned.
-    banned: list[str]
-    #: For the step ``confirmed``: those of the ``undecided`` keys that the vault knows to have been in use.
-    used: list[str]
+    #: By location, for items that a run has derived. Without it, the items are the operator's request.
+    checked: dict[str, CheckedKey]
     #: For the keys with ``through_memory``. None is generated in memory without it.
     presealing: Presealing
     #: The locations on tokens whose keys this task archives next. No key is generated there that cannot be archived.
@@ -127,7 +131,7 @@ class ProvisionRequest(TypedDict, total=False):
 
 
 class ProvisionReply(TypedDict, total=False):
-    """The relay from the host. With any of the first five members, nothing was changed."""
+    """The relay from the host. With any of the first four members, nothing was changed."""
 
     #: The undeclared locations that the task's keys would have on other attached tokens with the same label.
     namesakes: list[str]
@@ -137,8 +141,6 @@ class ProvisionReply(TypedDict, total=False):
     unconfirmed: list[UnconfirmedRemoval]
     #: By key reference, the ID of each key on a token that is destroyed only if it is ``unshared``.
     on_tokens: dict[str, str]
-    #: The IDs of the keys for which the vault's notes decide whether there is a reason to destroy them.
-    undecided: list[str]
     #: The rows are a prediction.
     announced: bool
     #: By key ID, the base64 proof of each new signing key (_statements/signing_proof.py).

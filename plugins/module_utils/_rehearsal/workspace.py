@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     OpenTokens,
     RequestedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RehearsalKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import destruction, switch_notes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     deviations,
@@ -136,7 +136,8 @@ class Workspace:
             if key.key_id:
                 switch_notes.remove(token, key.key_id)
         for key in private_keys:
-            permit = key_removal.grant(key.key_id or "", Circumstances(is_unused=True))
+            key_id = key.key_id or ""
+            permit = key_removal.grant(key_id, [RehearsalKey(key_id, self.tag)])
             if permit is not None:
                 destruction.destroy_key(token, permit, Pair(key, None))
 

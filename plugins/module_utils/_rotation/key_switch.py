@@ -34,7 +34,8 @@ from collections.abc import Mapping
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal, removal_reasons
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import ProvenSuccessor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import AnnouncedRequest, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
@@ -202,8 +203,10 @@ def finish(
         reason = _find_reason_to_keep(pending, old.facts.key_id, state_dir, request)
         if reason is not None:
             _warn_of_kept_key(rotation, old, reason, warnings)
-        elif _remove_signing_key(store, rotation, old, state_dir, warnings):
-            old = None
+        else:
+            successor = ProvenSuccessor(pending.old_key_id, pending.key_id)  # check_may_finish has validated it
+            if _remove_signing_key(store, rotation, old, successor, state_dir, warnings):
+                old = None
     rotation_files.remove_pending_switch(state_dir, pending.key)
     return _build_changed_row(rotation, "current", pending, old is not None)
 
@@ -230,14 +233,19 @@ def _warn_of_kept_key(rotation: Rotation, old: StoredKey, reason: str, warnings:
 
 
 def _remove_signing_key(
-    store: RotatingStore, rotation: Rotation, old: StoredKey, state_dir: str, warnings: list[str]
+    store: RotatingStore,
+    rotation: Rotation,
+    old: StoredKey,
+    successor: ProvenSuccessor,
+    state_dir: str,
+    warnings: list[str],
 ) -> bool:
     """Remove a replaced key and its CSR if that is permitted, and return whether they are removed."""
     removal = predecessors.inspect_removal(old, rotation.item, state_dir)
     if removal.reason is not None:
         _warn_of_kept_key(rotation, old, removal.reason, warnings)
         return False
-    permit = key_removal.authorize(removal, rotation.describe_replaced(removal.key_id), confirmed={})
+    permit = rotation.authorize_removal(removal, [successor])
     if permit is None:
         warnings.append(removal_reasons.explain_kept(old.location, removal.key_id, is_ca=True))
         return False

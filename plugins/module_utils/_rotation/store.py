@@ -12,12 +12,14 @@ Every method that writes can be killed at any point and is then called again, an
 from __future__ import annotations
 
 from abc import abstractmethod
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 from typing import Protocol, runtime_checkable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, can_only_sign
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal, removal_evidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Permit
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RemovalEvidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usage_attribute
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, OldKeyFacts
@@ -76,13 +78,14 @@ class Rotation:
     agreed_switch: PendingSwitch | None = None
     old_key_facts: OldKeyFacts = field(default_factory=OldKeyFacts)
 
-    def describe_replaced(self, key_id: str) -> Circumstances:
-        """Return the circumstances of an old key, once the caller has proven its successor."""
-        return Circumstances(
-            is_ca=key_id in self.old_key_facts.get("ca_keys", ()),
-            is_banned=key_id in self.old_key_facts.get("banned", ()),
-            is_superseded=True,
-        )
+    def authorize_removal(
+        self, removal: key_removal.Removal, evidence: Sequence[RemovalEvidence]
+    ) -> key_removal.Permit | None:
+        """Return the permit to destroy an old key, from the host's evidence and what the controller knows; or None."""
+        if removal.key_id in self.old_key_facts.get("ca_keys", ()):
+            removal = replace(removal, is_ca=True)
+        bans = removal_evidence.decode(self.old_key_facts.get("bans", ()))
+        return key_removal.authorize(removal, [*bans, *evidence])
 
     @property
     def location(self) -> str:

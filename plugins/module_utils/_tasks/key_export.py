@@ -42,6 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export import (
     export_options,
     export_plan,
+    export_recipients,
     export_sources,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
@@ -289,6 +290,7 @@ def _build_row(plan: Plan, version: ExportVersion | None) -> protocol.Row:
         "certificates": len(key_certificates) + len(plan.facts["chain"]),
         "digest": _get_file_digest(plan, version),
         "password_file": spec.password_delivery.dest if spec.password_delivery else None,
+        "_recipients": export_recipients.find_key_ids(plan),
     }
 
 

@@ -105,8 +105,9 @@ def _provision(
     for spec, key in zip(specs, existing_keys):
         decisions.append(decide(spec, key, stores[spec.kind], spec.key in expected_locations))  # 3
     decisions = add_removals(decisions, state_dir)
+    decisions = [permits.spare_if_unchecked(decision, request) for decision in decisions]
     for decision in decisions:
-        if decision.action not in ("none", "lose"):
+        if decision.action not in ("none", "lose", "leave"):
             stores[decision.spec.kind].check_decision(decision)
 
     question = _ask_for_locations(decisions, receipts) if request.get("locate") else None
@@ -299,8 +300,6 @@ def _ask_for_confirmation(
             question.setdefault("unconfirmed", []).append(_describe_removal(removal))
         if removal and checks_users and decision.spec.kind.capabilities.can_be_shared_by_hosts:
             question.setdefault("on_tokens", {})[removal.key] = removal.key_id
-        if removal and permits.depends_on_vault(removal, request):
-            question.setdefault("undecided", []).append(removal.key_id)
     return question or None
 
 

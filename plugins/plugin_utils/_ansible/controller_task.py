@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, SendStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, ReadGroups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 
 if TYPE_CHECKING:  # it imports Ansible, which the agents' CLI lacks
@@ -45,6 +45,7 @@ class ControllerTask(Generic[OptionsT_co]):
         hosts: The names of all hosts in the inventory.
         uses_other_vault: Returns whether one of those hosts is known to use a different vault than this task.
         read_shared_keys: Returns the keys that one of those hosts declares with ``shared_hsm``.
+        read_inventory_groups: Returns the recovery groups of all those hosts.
         is_issuer: Returns whether an issuer in the inventory signs with the key at a location on the task's host.
         is_offline: Returns whether an issuer declares the CA offline that has this host and key location.
         is_offline_host: Returns whether a host of the inventory has only offline CAs.
@@ -71,6 +72,7 @@ class ControllerTask(Generic[OptionsT_co]):
     hosts: Sequence[str] = ()
     uses_other_vault: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     read_shared_keys: ReadSharedKeys = field(default=lambda _host: (), repr=False)
+    read_inventory_groups: ReadGroups = field(default=lambda _is_required: (), repr=False)
     is_issuer: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
     is_offline: Callable[[str, str], bool] = field(default=lambda _host, _location: False, repr=False)
     is_offline_host: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
@@ -121,6 +123,7 @@ class ControllerTask(Generic[OptionsT_co]):
             playbook_dir=self.playbook_dir,
             lockstep=self.lockstep,
             read_shared_keys=self.read_shared_keys,
+            read_inventory_groups=self.read_inventory_groups,
             is_issuer=self.is_issuer,
             show=self.show,
             warn=self.warn,

@@ -346,6 +346,7 @@ class LifecycleAction(ModuleRunner):
             hosts=self._variables.get("groups", {}).get("all", ()),
             uses_other_vault=self._host_vaults.uses_other_vault,
             read_shared_keys=self._sharing.read,
+            read_inventory_groups=self._read_inventory_groups,
             is_issuer=partial(issuers.is_issuer, host),
             is_offline=issuers.is_offline,
             is_offline_host=issuers.is_offline_host,
@@ -358,6 +359,12 @@ class LifecycleAction(ModuleRunner):
             lockstep=self._is_in_lockstep(),
             expected=expected,
         )
+
+    def _read_inventory_groups(self, is_required: bool) -> list[Mapping[str, Any]]:
+        # Not at the top: it loads the code for agents' certificates, and few runs remove a key.
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import inventory_groups
+
+        return inventory_groups.read(self._templar, self._variables, is_required)
 
     def _find_chain_files(self, host: str) -> ChainFiles:
         # Not at the top: the schema of keyops_keys is slow to load, and only a recovery needs it here.

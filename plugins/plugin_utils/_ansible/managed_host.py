@@ -17,6 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 
 ItemT = TypeVar("ItemT")
+#: Returns the recovery groups of all hosts. The argument is whether the caller has no others (inventory_groups.py).
+ReadGroups = Callable[[bool], Sequence[Mapping[str, Any]]]
 
 
 @dataclass(frozen=True)
@@ -39,6 +41,7 @@ class ManagedHost:
     playbook_dir: str
     lockstep: bool
     read_shared_keys: ReadSharedKeys = field(repr=False)
+    read_inventory_groups: ReadGroups = field(repr=False)
     is_issuer: Callable[[str], bool] = field(repr=False)
     show: Callable[[str], None] = field(repr=False)
     warn: Callable[[str], None] = field(repr=False)

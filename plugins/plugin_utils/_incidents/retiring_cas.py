@@ -14,7 +14,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
+    Ban,
+    OperatorRequest,
+    RemovalEvidence,
+    RetiredHolder,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.retiring_keys import KeyToRemove
@@ -48,12 +53,16 @@ def divide(
     division = Division([], [])
     for item in keys:
         key_id = item.key.key_id
-        known = Circumstances(is_ca=True, is_banned=key_id in banned, is_named=key_id in named_ids, is_superseded=True)
+        expected: list[type[RemovalEvidence]] = [RetiredHolder]
+        if key_id in banned:
+            expected.append(Ban)
+        if key_id in named_ids:
+            expected.append(OperatorRequest)
         if key_id not in ca_ids:
             division.to_remove.append(item)
-        elif removal_reasons.find_reason(known):
-            # The host takes the waiver for the request. So none is added where it would also accept a loss of data.
-            is_waived = item.is_waived or (known.is_named and item.key.reason_to_keep is None)
+        elif removal_reasons.would_suffice(expected, is_ca=True, only_signs=True):
+            # The waiver becomes the request. So none is added where it would also accept a loss of data.
+            is_waived = item.is_waived or (key_id in named_ids and item.key.reason_to_keep is None)
             division.to_remove.append(replace(item, is_waived=is_waived))
         else:
             division.kept.append(item)

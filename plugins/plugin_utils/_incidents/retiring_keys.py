@@ -270,7 +270,9 @@ def require_recoverable(
             The host may have a copy that the search has missed.
     """
     removals = [_build_removal(item) for item in keys if isinstance(item.key, IdentifiedKey)]
-    refusals: list[KeyopsError] = list(removal_check.find_refusals(vault, recovery_groups, removals).values())
+    # The playbook passes the groups of the whole inventory.
+    by_location = removal_check.find_refusals(vault, recovery_groups, lambda _is_required: [], removals)
+    refusals: list[KeyopsError] = list(by_location.values())
     refusals += map(NotArchivedRefused, obstacles)
     for line in unrecoverable:
         refusals.append(NotArchivedRefused(escape_controls(line.removesuffix("."))))

@@ -279,7 +279,7 @@ def _remove_old_slots(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk
         host.vault.require_writable()
     # In check mode, a disk that needs a new key has not got it yet.
     enrolled = [disk for disk in pending if not (host.check_mode and disk.reason)]
-    keyslot_removal.refuse_unrecoverable(host.vault, job.settings["recovery_groups"] or [], state, enrolled)
+    keyslot_removal.refuse_unrecoverable(host, job.settings["recovery_groups"] or [], state, enrolled)
 
     event_keys = []
     for disk in slot_changes.send(host.connection.call, protocol.REMOVE, state, pending):

@@ -35,10 +35,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_evidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.removal import CheckedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
@@ -58,7 +60,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     layered_archives,
     lost_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     key_notes,
     observed_keys,
@@ -70,7 +72,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.s
     SIGNING_USAGES,
     SigningKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import (
     extractable_keys,
@@ -78,7 +79,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations impor
     hsm_sharers,
     unarchived_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import derived_removals, token_removal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
 #: Their failure includes the outcome of the host's work, because no later run repeats its warnings.
@@ -93,8 +95,7 @@ class Generation(KeyJob[protocol.KeyItem]):
         recovery_groups: Today's agents, who must be able to recover a decryption key before it is removed.
         unarchivable: By location, why a new ML-KEM key could not be archived. No key is generated there.
         retiring: The hosts that this run retires. They keep no key on a token, even before that is recorded.
-        occasion: Why the items destroy keys (module_utils/_generation/permits.py).
-        stolen: The IDs of the keys that this run bans, which check mode does not note in the vault.
+        derived: By location, the checked keys of items that a run has derived; None if the operator has written them.
         knows_namesakes: ``placement`` has the keys' locations on the other attached tokens with the same label.
         presealing: How the host seals the keys that it generates in memory.
         to_archive: The locations on tokens whose keys the task archives next.
@@ -105,8 +106,7 @@ class Generation(KeyJob[protocol.KeyItem]):
     placement: Placement
     unarchivable: Mapping[str, str] = field(default_factory=dict)
     retiring: Collection[str] = ()
-    occasion: protocol.Occasion = "request"
-    stolen: Collection[str] = ()
+    derived: Mapping[str, DerivedRemoval] | None = None
     knows_namesakes: bool = False
     presealing: Presealing | None = field(default=None, repr=False)
     to_archive: Collection[str] = ()
@@ -374,8 +374,8 @@ def _call_host(
         relay = {**relay, "to_archive": list(job.to_archive)}
     if job.to_split:
         relay = {**relay, "to_split": list(job.to_split)}
-    if job.occasion != "request":
-        relay = {**relay, "occasion": job.occasion}
+    if job.derived is not None:
+        relay = {**relay, "checked": _encode_derived(job, job.derived)}
     if host.vault is None:
         return job.call(protocol.PROVISION, relay or None), expected
 
@@ -393,6 +393,12 @@ def _call_host(
         request = {**relay, "belongs": sorted(expected.in_task)}
         reply = job.call(protocol.PROVISION, request)
     return reply, expected
+
+
+def _encode_derived(job: Generation, derived: Mapping[str, DerivedRemoval]) -> dict[str, CheckedKey]:
+    """Return the checked keys at the locations of the job's items."""
+    locations = {item["key"] for item in job.items}
+    return derived_removals.encode({key: removal for key, removal in derived.items() if key in locations})
 
 
 def _read_namesakes(reply: _Reply) -> list[str]:
@@ -416,21 +422,21 @@ def _confirm_removals(
     host = job.host
     unconfirmed = _read_unconfirmed(reply)
     on_tokens = _read_token_removals(job, reply)
-    undecided = _read_undecided(reply)
-    if unconfirmed or on_tokens or undecided:
+    if unconfirmed or on_tokens:
         # Imported here: few runs remove a key, and it would add about 100 ms to every run of provision.
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
 
         left = _find_keys_to_leave(job, on_tokens)
         unconfirmed = [removal for removal in unconfirmed if removal.key not in left]
-        confirmed = removal_check.confirm(host.vault, job.recovery_groups, unconfirmed)
+        archives = removal_check.confirm(host.vault, job.recovery_groups, host.read_inventory_groups, unconfirmed)
         expected = _release_identities(host, [removal.key for removal in unconfirmed], expected)
-        request = protocol.ProvisionRequest(belongs=sorted(expected.in_task), confirmed=confirmed)
-        request["occasion"] = job.occasion
+        request = protocol.ProvisionRequest(
+            belongs=sorted(expected.in_task), confirmed=removal_evidence.encode(archives)
+        )
+        if job.derived is not None:
+            request["checked"] = _encode_derived(job, job.derived)
         if job.presealing:
             request["presealing"] = job.presealing
-        request["banned"] = sorted({*job.stolen, *standing.find_banned(host.vault, undecided)}.intersection(undecided))
-        request["used"] = _select_used(host, undecided)
         if job.placement.other_locations:
             request["others"] = list(job.placement.other_locations)
         if host.vault is not None:
@@ -439,26 +445,6 @@ def _confirm_removals(
         warnings = [obstacle.explain_leaving() for obstacle in left.values()]
         reply = replace(reply, raw=add_warnings(reply.raw, warnings))
     return reply, expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
-
-
-def _read_undecided(reply: _Reply) -> list[str]:
-    """Return the IDs of the keys whose permits depend on the vault's notes."""
-    key_ids = _get_relay(reply).get("undecided", [])
-    with explain_malformed_reply("the keys to remove"):
-        if not isinstance(key_ids, list):
-            raise FormatError("they are not a list")
-        return [check_digest(key_id) for key_id in key_ids]
-
-
-def _select_used(host: ManagedHost, key_ids: Sequence[str]) -> list[str]:
-    """Return those of the keys that a rotation has replaced, or that were not registered as successors."""
-    if host.vault is None or not key_ids:
-        return []
-    registered = signing_register.find_registered(host.vault, key_ids)
-    proofs = KeyEvidence(host.vault, registered).register_proofs
-    successors = {proof.key_id for proof in proofs if KeyLocation.parse(proof.location).is_successor}
-    used = holders.select_replaced(KeyEvidence(host.vault, key_ids)) | (registered - successors)
-    return sorted(used)
 
 
 def _read_token_removals(job: Generation, reply: _Reply) -> dict[str, str]:

@@ -12,9 +12,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RecoverableArchive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -29,7 +32,7 @@ def refuse_stale_vault(vault: Vault, disks: Sequence[Disk]) -> None:
 
 
 def refuse_unrecoverable(
-    vault: Vault, recovery_groups: Sequence[GroupOption], state: HostDisks, disks: Sequence[Disk]
+    host: ManagedHost, recovery_groups: Sequence[GroupOption], state: HostDisks, disks: Sequence[Disk]
 ) -> None:
     """Fail each of these disks unless today's agents can recover its newest key."""
     removals = []
@@ -41,14 +44,14 @@ def refuse_unrecoverable(
                 Removal(note.device, note.key_id, reason, note.sealed_key, is_signing_key=False, is_waived=False)
             )
 
-    refusals = removal_check.find_refusals(vault, recovery_groups, removals)
+    verdicts = removal_check.judge(host.vault, recovery_groups, host.read_inventory_groups, removals)
     for disk in disks:
-        refusal = refusals.get(disk.item["device"])
-        if refusal:
+        verdict = verdicts.get(disk.item["device"], NotArchivedRefused("the volume has no current disk key"))
+        if not isinstance(verdict, RecoverableArchive):
             replace = offer("Replace lost agents in the inventory", "replace_agent")
             prove = offer("run the playbook agents for the proofs of those who have returned", "run", playbook="agents")
             message = (
                 "the keyslot of its previous disk key is kept, because today's agents cannot recover the new key. "
                 f"{replace}, or {prove}; then run again"
             )
-            disk.fail(message, type(refusal).__name__)
+            disk.fail(message, type(verdict).__name__)

@@ -10,7 +10,8 @@ true:
 1. The vault is not known to be rolled back or migrated.
 2. The vault has the archive that the host's receipt names, complete and not frozen (confirmed_archives.py).
 3. The current agents can recover that archive (assessment.py, as for the status). Agents whom the vault records as
-   absent do not count (absences.py).
+   absent do not count (absences.py). The current agents are those of the whole inventory, and the task's own groups
+   must suffice too. Only if neither names any are they taken from the archive, as the status then does.
 
 Signing keys and keys with ``destroy_unarchived`` never come here. Any key on a token must also pass
 token_removal.py.
@@ -31,8 +32,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RecoverableArchive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ReadGroups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
@@ -52,23 +55,23 @@ _ABSENCES = {absences.LOST: "lost", absences.LEFT: "no longer an agent", absence
 #: The maximum number of keys that one error describes.
 _MAX_REFUSALS_SHOWN = 10
 
+_Groups = Sequence[Mapping[str, Any]]
+
 
 def confirm(
-    vault: Vault | None, recovery_groups: Sequence[Mapping[str, Any]], removals: Sequence[Removal]
-) -> dict[str, str]:
-    """Confirm that keys to be removed from a host are recoverable; return their archived copies' digests by key ID.
-
-    The host needs these digests before it deletes the keys. ``recovery_groups`` lists the current recovery agents. If
-    ``vault`` is None, every key that needs an archived copy is refused.
+    vault: Vault | None, recovery_groups: _Groups, read_inventory_groups: ReadGroups, removals: Sequence[Removal]
+) -> list[RecoverableArchive]:
+    """Confirm that keys to be removed from a host are recoverable, and return the evidence that the host needs.
 
     Raises:
         KeyopsError: A removal is refused. The error has the first refusal's class and the first refusals' messages.
     """
-    refusals = list(find_refusals(vault, recovery_groups, removals).values())
+    verdicts = judge(vault, recovery_groups, read_inventory_groups, removals).values()
+    refusals = [verdict for verdict in verdicts if isinstance(verdict, KeyopsError)]
     if refusals:
         error_class = type(refusals[0])
         raise error_class(join_refusals(refusals))
-    return {removal.key_id: removal.sealed_key for removal in removals if removal.sealed_key}
+    return [verdict for verdict in verdicts if isinstance(verdict, RecoverableArchive)]
 
 
 def join_refusals(refusals: Sequence[KeyopsError]) -> str:
@@ -80,12 +83,21 @@ def join_refusals(refusals: Sequence[KeyopsError]) -> str:
 
 
 def find_refusals(
-    vault: Vault | None, recovery_groups: Sequence[Mapping[str, Any]], removals: Sequence[Removal]
+    vault: Vault | None, recovery_groups: _Groups, read_inventory_groups: ReadGroups, removals: Sequence[Removal]
 ) -> dict[str, KeyopsError]:
-    """Return, by key location, an error for each key that must stay on its host because it may not be recoverable.
+    """Return, by key location, an error for each key that must stay on its host because it may not be recoverable."""
+    verdicts = judge(vault, recovery_groups, read_inventory_groups, removals)
+    return {location: verdict for location, verdict in verdicts.items() if isinstance(verdict, KeyopsError)}
+
+
+def judge(
+    vault: Vault | None, recovery_groups: _Groups, read_inventory_groups: ReadGroups, removals: Sequence[Removal]
+) -> dict[str, RecoverableArchive | KeyopsError]:
+    """Return, by location, the evidence or the refusal for each key that needs an archive.
 
     Args:
-        recovery_groups: The current recovery groups. If empty, the agents are taken from each key's archive record.
+        vault: If None, every such key is refused.
+        recovery_groups: The task's groups, which may be empty.
     """
     removals = [removal for removal in removals if removal.needs_archive]
     if not removals:
@@ -101,16 +113,18 @@ def find_refusals(
     archives = confirmed_archives.read(vault, key_ids)
     marked = destroyed_archives.find_marked(vault, key_ids)
     destroyed = _find_destroyed(vault, marked) if marked else frozenset()
-    rosters = _RosterCache(vault, recovery_groups)
+    other_groups = [group for group in read_inventory_groups(not recovery_groups) if group not in recovery_groups]
+    of_inventory = _RosterCache(vault, [*recovery_groups, *other_groups])
+    of_task = _RosterCache(vault, recovery_groups) if recovery_groups and other_groups else of_inventory
 
-    refusals = {}
+    verdicts: dict[str, RecoverableArchive | KeyopsError] = {}
     for removal in removals:
-        refusal = _find_archive_refusal(removal, archives, rosters, removal.key_id in destroyed)  # 2
-        if not refusal:
-            refusal = _find_quorum_refusal(removal, archives, rosters)  # 3
-        if refusal:
-            refusals[removal.key] = refusal
-    return refusals
+        refusal = _find_archive_refusal(removal, archives, of_task, removal.key_id in destroyed)  # 2
+        verdict = refusal or _judge_quorum(removal, archives, of_task)  # 3
+        if isinstance(verdict, RecoverableArchive) and of_inventory is not of_task:
+            verdict = _judge_quorum(removal, archives, of_inventory)  # another host's group may report agents as lost
+        verdicts[removal.key] = verdict
+    return verdicts
 
 
 def find_stale_vault_error(vault: Vault) -> KeyopsError | None:
@@ -148,7 +162,7 @@ class _RosterCache:
         self._known: dict[frozenset[tuple[str, bytes]], Roster] = {}
 
     def read(self, key: ArchivedKey) -> Roster:
-        """Return the agents of the task's recovery groups or, if it has none, of the key's latest archive record."""
+        """Return the agents of the recovery groups or, if there are none, of the key's latest archive record."""
         recorded_agents = set()
         if not self._recovery_groups:
             for group in key.revisions[-1].groups:
@@ -182,8 +196,10 @@ def _find_archive_refusal(
     return None
 
 
-def _find_quorum_refusal(removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache) -> KeyopsError | None:
-    """Return an error if the available recovery agents cannot recover a key to be removed, or else None."""
+def _judge_quorum(
+    removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache
+) -> RecoverableArchive | KeyopsError:
+    """Return the evidence that the available recovery agents can recover a key to be removed, or else an error."""
     # Any writer of records can name the current agents in one, so only the archive that the host sealed counts.
     revisions = archives.revisions[removal.key_id, removal.sealed_key]
     key = ArchivedKey(removal.key_id, tuple(revisions))
@@ -191,7 +207,8 @@ def _find_quorum_refusal(removal: Removal, archives: ConfirmedArchives, rosters:
     available = roster.treat_absent_as_lost()
     assessed = assessment.assess(key, available)
     if assessed.is_recoverable:
-        return None
+        agents = tuple(agent.agent_id for agent in available.agents if agent.can_approve)
+        return RecoverableArchive(removal.key_id, str(removal.sealed_key), agents)
 
     absent = [agent for agent in roster.agents if agent.absence]
     if assessment.assess(key, roster).is_recoverable:

@@ -11,12 +11,18 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ReadGroups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import is_expendable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def keep_unrecoverable(vault: Vault | None, recovery_groups: Sequence[Any], planned: Iterable[PlannedKey]) -> list[str]:
+def keep_unrecoverable(
+    vault: Vault | None,
+    recovery_groups: Sequence[Any],
+    read_inventory_groups: ReadGroups,
+    planned: Iterable[PlannedKey],
+) -> list[str]:
     """Cancel the planned removal of old keys that could not be recovered afterwards, and return a warning for each.
 
     This clears ``retire`` for the predecessors that the module private_key would refuse to remove.
@@ -45,7 +51,7 @@ def keep_unrecoverable(vault: Vault | None, recovery_groups: Sequence[Any], plan
     # Not at the top: few runs remove a key, and it would add about 100 ms to each.
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
 
-    refusals = removal_check.find_refusals(vault, recovery_groups, removals)
+    refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals)
     for location in refusals:
         due[location]["retire"] = False
     return [str(refusal) for refusal in refusals.values()]

@@ -10,7 +10,12 @@ from collections.abc import Callable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RotationRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
+    Ban,
+    OperatorRequest,
+    ProvenSuccessor,
+    RemovalEvidence,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
 
@@ -32,13 +37,12 @@ def find_switch_refusal(
     """Return the error for a switch that would destroy the key in use without a reason, or None."""
     if not row["is_lost_at_switch"] or row["obstacle"]:  # the host's obstacle covers a key that may have encrypted
         return None
-    circumstances = Circumstances(
-        is_ca=row["is_ca"] or is_issuer(row["key"]),
-        only_signs=True,
-        is_banned=is_banned,
-        is_named=item["destroy_unarchived"],
-        is_superseded=True,
-    )
-    if removal_reasons.find_reason(circumstances):
+    expected: list[type[RemovalEvidence]] = [ProvenSuccessor]
+    if is_banned:
+        expected.append(Ban)
+    if item["destroy_unarchived"]:
+        expected.append(OperatorRequest)
+    is_ca = row["is_ca"] or is_issuer(row["key"])
+    if removal_reasons.would_suffice(expected, is_ca=is_ca, only_signs=True):
         return None
     return RotationRefused(removal_reasons.explain_second_label(row["key"]))

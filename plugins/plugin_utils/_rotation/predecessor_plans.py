@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import ProvenSuccessor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
     InspectionRow,
     KeyItem,
@@ -76,6 +77,12 @@ def list_warnings(row: InspectionRow, records: KeyRecords) -> Iterator[str]:
             yield removal_reasons.explain_kept(old["key"], old["key_id"], is_ca=True)
         elif only_signs(old, records.archived) and _is_fully_replaced(old, row):
             yield f"{old['key']}: an old signing key, and its only copy; remove it with private_key if it is not needed"
+
+
+def find_successors(row: InspectionRow) -> list[ProvenSuccessor]:
+    """Return the evidence for each predecessor that a finished rotation has replaced with the key in use."""
+    replaced = [old for old in row["old"] if _is_fully_replaced(old, row)]
+    return [ProvenSuccessor(old["key_id"], str(row["key_id"])) for old in replaced]
 
 
 def _is_fully_replaced(old: PredecessorRow, row: InspectionRow) -> bool:

@@ -12,6 +12,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, RotationRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RemovalEvidence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation, private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
@@ -22,7 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, generation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     kept_predecessors,
+    predecessor_plans,
     recorded_names,
+    rotation_evidence,
     switching,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
@@ -182,12 +185,14 @@ def discard(state: RotationState) -> None:
     unsealed = {row["key"] for row in archived if state.host.check_mode and _is_new_archive(row)}
 
     removals = {}
+    successors = {}
     for location in state.list_open(keys):
         row = state.planned[location].row
         if row["next"] not in unsealed:
             removals[location] = [{"key": row["next"], "key_id": row["next_key_id"]}]
+            successors[row["next"]] = str(row["next_key_id"])
     state.begin_step(keys)
-    removed = _remove(state, removals, "discarding")
+    removed = _remove(state, removals, rotation_evidence.find_unused(state.host.vault, successors))
     state.end_step(keys)
     for location in state.list_open(removals):
         key = state.planned[location]
@@ -221,37 +226,43 @@ def _is_new_archive(row: key_archive.Row) -> bool:
 def retire(state: RotationState) -> None:
     """Remove the predecessors that are due for removal and recoverable."""
     planned = [state.planned[key] for key in state.list_open(state.planned)]
-    state.warnings += kept_predecessors.keep_unrecoverable(state.host.vault, state.params["recovery_groups"], planned)
+    state.warnings += kept_predecessors.keep_unrecoverable(
+        state.host.vault, state.params["recovery_groups"], state.host.read_inventory_groups, planned
+    )
     done = {old["key"] for old in state.progress.removed}
     removals = {}
+    successors = []
     for key in planned:
         due = [old for old in key.old if old["retire"] and old["key"] not in done]
         if due:
             removals[key.key] = due
+            successors += predecessor_plans.find_successors(key.row)
     if not removals:
         return
 
     state.connection.watch(state.list_items(removals))
-    removed = _remove(state, removals, "retention")
+    removed = _remove(state, removals, successors)
     for due in removals.values():
         state.progress.removed += [old for old in due if old["key"] in removed]
 
 
 def _remove(
-    state: RotationState, removals: Mapping[str, Sequence[Mapping[str, Any]]], occasion: private_key.Occasion
+    state: RotationState, removals: Mapping[str, Sequence[Mapping[str, Any]]], evidence: Sequence[RemovalEvidence]
 ) -> set[str]:
     """Remove successors or predecessors, given by the key to which they belong; return the removed locations."""
     items = []
     owners = {}
+    key_ids = {}
     for key, rows in removals.items():
         for row in rows:
             items.append(state.items.build_removal_item(key, row))
             owners[row["key"]] = key
+            key_ids[row["key"]] = row["key_id"]
+    derived = rotation_evidence.collect(state, items, key_ids, evidence)
 
     def remove(some: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:
         groups = state.params["recovery_groups"]
-        stolen = state.criteria.compromised
-        job = generation.Generation(state.host, some, groups, state.build_placement(), occasion=occasion, stolen=stolen)
+        job = generation.Generation(state.host, some, groups, state.build_placement(), derived=derived)
         return generation.generate(job)
 
     return {row["key"] for row in state.run_isolated(items, remove, owners) if row["changed"]}

@@ -23,8 +23,8 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, NotArchivedRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_evidence, removal_reasons
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import Ban, ProvenSuccessor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
@@ -47,7 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import hsm_sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import derived_removals, token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import old_ca_keys, rotation_rows, switch_guard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import only_signs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import (
@@ -122,7 +122,7 @@ def agree(job: Switching, reply: _InspectionReply) -> Switched:
     key_ids = [get_next_key_id(row) for row in ready]
     with host.log.refusals_recorded("rotate", key_ids):
         request = _check_successors(host, rows, _read_revisions(host, key_ids))
-        request["banned"] = _check_old_keys(job, rows)
+        request["bans"] = removal_evidence.encode(_check_old_keys(job, rows))
         agreed = job.call(protocol.AGREE, request)
     results = rotation_rows.check_result_rows(job.items, agreed)
     return _add_verdicts(replace(Switched.of_reply(agreed), rows=results), rows)
@@ -178,7 +178,7 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
         revisions = _read_revisions(host, key_ids)
         _require_unshared(job, ready)
         request = _check_successors(host, rows, revisions)
-        request["banned"] = _check_old_keys(job, rows)
+        request["bans"] = removal_evidence.encode(_check_old_keys(job, rows))
         if host.check_mode or not to_switch:
             predicted = [_predict_row(row) for row in rows]
             return replace(Switched.of_reply(reply), changed=bool(to_switch), rows=predicted, diff=diff)
@@ -198,19 +198,20 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
     return outcome
 
 
-def _check_old_keys(job: Switching, rows: Sequence[CheckedRow]) -> list[str]:
-    """Refuse a switch that would destroy a CA's key without a reason; return the banned keys that it may destroy."""
+def _check_old_keys(job: Switching, rows: Sequence[CheckedRow]) -> list[Ban]:
+    """Refuse a switch that would destroy a CA's key without a reason; return the bans of keys that it may destroy."""
     unkept = [row for row in rows if row["state"] == "ready" and row["is_lost_at_switch"]]
     key_ids = [str(row["key_id"]) for row in unkept]
     key_ids += [str(row["old_key_id"]) for row in rows if row["state"] == "switched"]
-    banned = {*job.stolen, *standing.find_banned(job.host.vault, key_ids)}.intersection(key_ids)
+    bans = derived_removals.find_bans(job.host.vault, key_ids, job.stolen)
+    banned = {ban.key_id for ban in bans}
 
     items = {item["key"]: item for item in job.items}
     for row in unkept:
         refusal = old_ca_keys.find_switch_refusal(items[row["key"]], row, row["key_id"] in banned, job.host.is_issuer)
         if refusal:
             raise refusal
-    return sorted(banned)
+    return bans
 
 
 def _require_unshared(job: Switching, rows: Sequence[CheckedRow]) -> None:
@@ -294,7 +295,8 @@ def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[Checke
     """Have the host finish its rotations and destroy the old signing keys, now that the services use the new keys."""
     host = job.host
     switched = [old_ca_keys.mark_predecessors(row, host.is_issuer) for row in rows if row["state"] == "switched"]
-    banned = _check_old_keys(job, switched)
+    bans = _check_old_keys(job, switched)
+    banned = {ban.key_id for ban in bans}
     replaced = []
     for row in switched:
         for old in row["old"]:
@@ -310,10 +312,8 @@ def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[Checke
     for old, location in replaced:
         if not only_signs(old, archived) or not old["replaced"] or old["key"] in obstacles:
             continue
-        known = Circumstances(
-            is_ca=old["is_ca"], only_signs=True, is_banned=old["key_id"] in banned, is_superseded=True
-        )
-        if removal_reasons.find_reason(known):
+        expected = [ProvenSuccessor, Ban] if old["key_id"] in banned else [ProvenSuccessor]
+        if removal_reasons.would_suffice(expected, is_ca=old["is_ca"], only_signs=True):
             diff.append(_build_diff(old["key"], old["key_id"], None))
             destructions.append((old["key_id"], f"destroyed: {location}"))
 
@@ -330,7 +330,7 @@ def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[Checke
         event_keys = host_claims.list_event_keys(host.vault, host.name, destructions, revisions)
         host.log.write("rotate", "success", event_keys)
     ca_keys = [old["key_id"] for old, _location in replaced if old["is_ca"]]
-    request = protocol.AnnouncedRequest(recorded=sorted(archived), banned=banned, ca_keys=ca_keys)
+    request = protocol.AnnouncedRequest(recorded=sorted(archived), bans=removal_evidence.encode(bans), ca_keys=ca_keys)
     if obstacles:
         request["shared"] = [obstacle.key_id for obstacle in obstacles.values()]
     final_reply = job.call(protocol.ANNOUNCED, request)

@@ -72,7 +72,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     warnings = list(reply.warnings)
     for key in planned:
         warnings += key.warnings
-    warnings += kept_predecessors.keep_unrecoverable(task.vault, task.params["recovery_groups"], planned)
+    warnings += kept_predecessors.keep_unrecoverable(
+        task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned
+    )
     warnings += acme_warnings
 
     result = {**reply.raw, "changed": False, "results": [key.build_result_row() for key in planned]}

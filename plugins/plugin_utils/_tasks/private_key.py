@@ -6,32 +6,42 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import presealing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.generation import Generation, generate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import delivery_evidence, retirement_evidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
 
 
-def run(
-    task: ControllerTask[protocol.Options], retiring: Collection[str] = (), occasion: protocol.Occasion = "request"
-) -> TaskResult:
-    """Generate, keep, replace or remove the task's keys. ``Generation`` describes the other arguments."""
+def run(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Generate, keep, replace or remove the task's keys."""
+    host = task.describe_host()
+    retirement = task.params["_retirement"]
     groups = task.params["recovery_groups"] or []
     placement = Placement(task.expected)
     key_owner = task.params["key_owner"]
     locations = [item["key"] for item in task.params["keys"] if item["through_memory"]]
     owners = dict.fromkeys(locations, key_owner) if key_owner else {}
     job = Generation(
-        task.describe_host(),
+        host,
         task.params["keys"],
         groups,
         placement,
-        retiring=retiring,
-        occasion=occasion,
+        retiring=retirement["hosts"] if retirement else (),
+        derived=_collect_evidence(host, task.params),
         presealing=presealing.build(groups, owners),
     )
     return generate(job).report()
+
+
+def _collect_evidence(host: ManagedHost, params: protocol.Options) -> dict[str, DerivedRemoval] | None:
+    """Return the removals of a delivery or a retirement, by location; None if the operator has written the items."""
+    if params["_exports"] is not None:
+        return delivery_evidence.collect(params["_exports"])
+    if params["_retirement"] is not None:
+        waived = {item["key"] for item in params["keys"] if item["destroy_unarchived"]}
+        return retirement_evidence.collect(host, params["_retirement"]["results"], waived)
+    return None

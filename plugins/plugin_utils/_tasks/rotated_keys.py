@@ -292,7 +292,9 @@ def _record_findings(task: _Task, state: RotationState) -> None:
         for settled_key in settled:
             if settled_key.row["key_id"]:
                 hsm_sharers.join(state.host, settled_key.inspected.item)
-    state.warnings += kept_predecessors.keep_unrecoverable(task.vault, task.params["recovery_groups"], planned)
+    state.warnings += kept_predecessors.keep_unrecoverable(
+        task.vault, task.params["recovery_groups"], task.read_inventory_groups, planned
+    )
     progress.results = [key.build_result_row() for key in planned]
     progress.unrecorded = _list_unrecorded(planned, task.expected or {})
     reply = state.inspections.build_reply(keys)

@@ -51,8 +51,7 @@
     vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  vars:
-    __keyops_removes_delivered: true
+    _exports: "{{ __keyops_delivered.results }}"
   register: __keyops_cleared
   when:
     - keyops_remove_delivered | bool

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 from hsm import token_host
 from hsm.token_host import SEALED_KEY_DIGEST, TokenHost
+from stores.confirmations import confirm
 
 _EXCHANGE = """
 import json, sys, pkcs11
@@ -101,7 +102,7 @@ def test_an_unarchived_key_with_an_archived_ones_public_half_stays(host: TokenHo
         by = "mail" if label in ("other-type", "rsa") else "notes"
         exchange(host, label, by, destroy=label != "twice")
 
-    confirmed = {"confirmed": {row["key_id"]: SEALED_KEY_DIGEST for row in made[-2:]}}
+    confirmed = confirm({row["key_id"]: SEALED_KEY_DIGEST for row in made[-2:]})
     for item in unarchived.values():
         gone = {"key": item["key"], "pin": host.pin, "state": "absent"}
         for asked in (gone, {**item, "regenerate": "always"}):

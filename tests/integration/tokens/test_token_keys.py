@@ -18,6 +18,7 @@ import pytest
 from harness import prerequisites
 from hsm import token_host
 from hsm.token_host import SEALED_KEY_DIGEST, TokenHost
+from stores.confirmations import confirm
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe
 
@@ -110,11 +111,11 @@ def test_another_key_is_replaced_only_when_asked_and_confirmed(soft: TokenHost) 
     asked = soft.run(replace)
     (removal,) = asked["relay"]["unconfirmed"]
     assert (removal["key"], removal["key_id"], removal["sealed_key"]) == (other["key"], first["key_id"], None)
-    confirmed = {"confirmed": {first["key_id"]: SEALED_KEY_DIGEST}}
+    confirmed = confirm({first["key_id"]: SEALED_KEY_DIGEST})
     failed(soft.run(replace, step="confirmed", relay=confirmed), "NotArchivedRefused")
     assert soft.seen()["mail"]["Private"] == first["object_id"]
     soft.archived(first)
-    failed(soft.run(replace, step="confirmed", relay={"confirmed": {}}), "NotArchivedRefused")
+    failed(soft.run(replace, step="confirmed", relay=confirm({})), "NotArchivedRefused")
     done = soft.run(replace, step="confirmed", relay=confirmed)
     assert actions(done) == ["replaced"]
     new = done["results"][0]["object_id"]

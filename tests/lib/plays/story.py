@@ -96,6 +96,7 @@ class Machine:
         log_signing_key: The path of the key that signs events.
         store: The machine's PKCS#11 tokens. If it is set, each step runs in a separate process, as on a host.
         hosts: The names of the hosts in the inventory.
+        inventory_groups: The recovery groups of those hosts.
     """
 
     name: str
@@ -107,6 +108,7 @@ class Machine:
     log_signing_key: str | None = None
     store: tokens.Store | None = None
     hosts: list[str] = field(default_factory=list)
+    inventory_groups: list[dict] = field(default_factory=list)
 
     def run(self, module: str, check_mode: bool = False, transport: str = "local", **options: object) -> dict:
         """Run an Ansible module and its action plugin's logic for this simulated host, and return the task's result.
@@ -197,6 +199,7 @@ class Machine:
                 actor,
                 checked_call,
                 hosts=self.hosts,
+                read_inventory_groups=lambda _is_required: self.inventory_groups,
                 expected=expected,
                 log_signing_key=signing_key,
                 policy=policy,

@@ -209,9 +209,10 @@ class Site:
         exports = [{"dest": str(self.directory / "owner.p12"), "password": PASSWORD, "keys": [exported]}]
         return exports, self.host.run("key_export", exports=exports, key_owner="owner")["results"]
 
-    def remove_delivered(self, exports: list[dict], rows: list[dict]) -> None:
+    def remove_delivered(self, exports: list[dict], rows: list[dict]) -> dict:
         """Delete exported keys from the host as the role deliver does; ``rows`` are the results of key_export."""
-        self.host.run("private_key", keys=delivered_keys(exports, rows, self.keys), recovery_groups=self.firm.groups())
+        keys = delivered_keys(exports, rows, self.keys)
+        return self.host.run("private_key", keys=keys, recovery_groups=self.firm.groups(), _exports=rows)
 
     def search(self) -> dict:
         """Return the keys and certificates that the module private_key_info finds in the test host's key directories.
@@ -250,8 +251,9 @@ class Site:
             options["found"] = self.search()
         result = self.host.run("host_retirement", **options)
         removed = retired_keys(result["results"], self.keys + key_options(self.keys, "key_rotation"))
+        retirement = {"results": result["results"], "hosts": [self.host.name]}
         if removed:
-            self.host.run("private_key", check_mode=True, keys=removed, recovery_groups=groups)
+            self.host.run("private_key", check_mode=True, keys=removed, recovery_groups=groups, _retirement=retirement)
         if "begin" in stages:
             result = self.host.run("host_retirement", record=True, **options)
         if "revoke" in stages:
@@ -259,7 +261,7 @@ class Site:
         if "record" in stages:
             result = self.host.run("host_retirement", record=True, **options)
         if "remove" in stages and removed:
-            self.host.run("private_key", keys=removed, recovery_groups=groups)
+            self.host.run("private_key", keys=removed, recovery_groups=groups, _retirement=retirement)
         if "finish" in stages:
             result = self.host.run("host_retirement", finish=True, **options)
         return result

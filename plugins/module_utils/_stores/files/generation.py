@@ -198,7 +198,7 @@ class FileStorage(GeneratingStore):
             spec = decision.spec
             if decision.action == "remove":
                 old = decision.required_key
-                key_removal.remove_file(decision.required_permit, old.facts, spec.path, old.file)
+                key_removal.remove_file(decision.required_permit, old.facts, spec.path, old.required_file)
             elif decision.action == "adjust":
                 safe_files.set_attributes(decision.required_key.required_file, spec.mode, spec.owner, spec.group)
 

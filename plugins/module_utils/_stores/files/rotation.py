@@ -147,8 +147,15 @@ class FileRotation(RotatingStore):
             rotation_files.move(rotation.successor_location, rotation.location)
 
     def remove_predecessor(self, rotation: Rotation, key: StoredKey, permit: key_removal.Permit) -> None:
-        """Delete the file."""
-        key_removal.remove_file(permit, key.facts, key.location)
+        """Delete the file, or raise FileError if it has another key by now."""
+        file = safe_files.read_key_file(key.location, MAX_KEY_FILE_SIZE)
+        if file is None:
+            return
+        with path_in_errors(key.location):
+            facts = key_bundles.read_facts(file.content, rotation.item["passphrase"])
+        if facts.key_id != permit.key_id:
+            raise FileError(f"{key.location}: another process changed it meanwhile; {offer('run again', 'repeat')}")
+        key_removal.remove_file(permit, facts, key.location, file)
 
 
 def read_key(location: str, passphrase: str | None) -> StoredKey | None:

@@ -13,7 +13,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ha
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal, removal_reasons
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Permit
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
+    EarlierNote,
+    VerifiedDuplicate,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, objects, uri
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
@@ -48,7 +51,8 @@ def destroy_duplicate(pair: Pair, remaining: TokenObject) -> None:
             "kept. Keys cannot be rotated safely on this token; declare a new key with another label"
         )
     _verify(remaining)
-    permit = key_removal.grant(str(remaining.key_id), Circumstances(has_verified_copy=True))
+    duplicate = VerifiedDuplicate(str(remaining.key_id), remaining.label)
+    permit = key_removal.grant(duplicate.key_id, [duplicate])
     if permit is not None:
         key_removal.destroy_on_token(permit, pair)
 
@@ -95,7 +99,9 @@ def _remove_private_key(token: OpenToken, key: TokenObject, others: list[TokenOb
         return []
 
     noted = token.notes.read_reason(key.label)
-    permit = key_removal.grant(key.key_id or "", Circumstances(earlier_reason=noted))
+    key_id = key.key_id or ""
+    evidence = [EarlierNote(key_id, key.label, noted.name)] if noted else []
+    permit = key_removal.grant(key_id, evidence)
     if permit is None:
         token.unproven_keys.append(key)
     if (

@@ -55,7 +55,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     RequestedKey,
     key_in_errors,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Circumstances, Reason
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import OperatorRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.untested_keys import UntestedKeys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
@@ -206,7 +207,8 @@ class TokenStorage(GeneratingStore):
             new_key_id = safe_files.read_file(marker_path).decode(errors="replace")  # empty up to release 1.2.0
             new_keys = [key for key in unmarked if new_key_id in ("", key.key_id)]
             # The marker records that the operator has asked, with regenerate, to exchange these two keys.
-            permit = key_removal.grant(str(old.key_id), Circumstances(is_named=bool(new_keys)))
+            evidence = [OperatorRequest(str(old.key_id), label)] if new_keys else []
+            permit = key_removal.grant(str(old.key_id), evidence)
             if permit is not None:
                 token_key_match.require_match(new_keys[0])
                 token_key_match.require_match(old)

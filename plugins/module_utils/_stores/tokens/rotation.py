@@ -46,6 +46,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
     RequestedKey,
     key_in_errors,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
+    OperatorRequest,
+    ProvenSuccessor,
+    RemovalEvidence,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -171,7 +176,8 @@ class TokenRotation(RotatingStore):
         self.validate_rotated_key(rotation, successor)
         current = rotation.current
         if current and not self.can_keep(rotation, current):
-            self._require_permit(rotation, self._get_pair(rotation, current.location, current.facts.key_id).private)
+            old = self._get_pair(rotation, current.location, current.facts.key_id).private
+            self._require_permit(rotation, old, ProvenSuccessor(current.facts.key_id, successor.facts.key_id))
 
     def check_replaceable(self, rotation: Rotation, current: StoredKey) -> None:
         """Check that the key in use can be relabelled, or else may be destroyed."""
@@ -287,11 +293,13 @@ class TokenRotation(RotatingStore):
         removal = predecessors.inspect_removal(_describe(item, old), item, self._state_dir)
         return replace(removal, is_waived=item["destroy_unarchived"] and item["old_keys"] != "keep")
 
-    def _require_permit(self, rotation: Rotation, old: TokenObject) -> key_removal.Permit:
+    def _require_permit(self, rotation: Rotation, old: TokenObject, successor: ProvenSuccessor) -> key_removal.Permit:
         """Return the permit to destroy a key that cannot leave the label in use, or raise RotationRefused."""
         removal = self._inspect_replaced(rotation.item, old)
-        known = replace(rotation.describe_replaced(removal.key_id), is_named=removal.is_waived)
-        permit = key_removal.authorize(removal, known, confirmed={})
+        evidence: list[RemovalEvidence] = [successor]
+        if removal.is_waived:
+            evidence.append(OperatorRequest(removal.key_id, rotation.item["key"]))
+        permit = rotation.authorize_removal(removal, evidence)
         if permit is None:
             raise RotationRefused(removal_reasons.explain_second_label(rotation.item["key"]))
         return permit
@@ -346,7 +354,7 @@ class TokenRotation(RotatingStore):
                 destruction.destroy_duplicate(pair, copy.private)
         elif _only_signs(pair.private):
             token_key_match.prove_match(self._get_pair(rotation, rotation.location, switch.key_id).private)
-            permit = self._require_permit(rotation, pair.private)
+            permit = self._require_permit(rotation, pair.private, ProvenSuccessor(switch.old_key_id, switch.key_id))
             destruction.destroy_key(token, permit, pair)
         token.read_objects(in_full=True)
 

@@ -16,6 +16,7 @@ import subprocess
 import pytest
 from key_files import file_acl
 from key_files.mixed_halves import replace_private_numbers
+from stores.confirmations import confirm
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -260,7 +261,7 @@ def test_receipt_and_record_must_agree(host, way, lie):
     }[lie]
     before = host.snapshot()
     with pytest.raises(NotArchivedRefused):
-        host.run(going(host, way), host.key("new"), step="confirmed", relay={"confirmed": confirmed})
+        host.run(going(host, way), host.key("new"), step="confirmed", relay=confirm(confirmed))
     assert host.snapshot() == before
 
 
@@ -268,7 +269,7 @@ def test_receipt_and_record_must_agree(host, way, lie):
 def test_a_confirmed_key_goes(host, way):
     (made,) = host.run(host.key(**NONSIGNING)).results
     archive(host, made)
-    result = host.run(going(host, way), step="confirmed", relay={"confirmed": {made["key_id"]: SEALED}})
+    result = host.run(going(host, way), step="confirmed", relay=confirm({made["key_id"]: SEALED}))
     assert result.changed
     assert result.results[0]["action"] == {"absent": "removed", "replace": "replaced"}[way]
 
@@ -481,7 +482,7 @@ def test_a_key_whose_halves_differ_does_not_go_for_its_archive(host, way):
     before = host.snapshot()
     for check in (True, False):
         with pytest.raises(HalvesDiffer):
-            host.run(going(host, way), check=check, step="confirmed", relay={"confirmed": {made["key_id"]: SEALED}})
+            host.run(going(host, way), check=check, step="confirmed", relay=confirm({made["key_id"]: SEALED}))
     assert host.snapshot() == before
     assert host.run({**going(host, way), "destroy_unarchived": True}).changed
 

@@ -1,0 +1,72 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide which exports are copies of the keys that a delivery removes from the station.
+
+An export is a copy only if it can be opened afterwards. So each delivered key to which it or its password is encrypted
+must have a copy of its own. That excludes an export which needs its own key, and exports which need each other's.
+``destroy_unarchived`` waives a delivered key's archive, but never its copy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import VerifiedExport
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
+
+
+def collect(exports: Sequence[Row]) -> dict[str, DerivedRemoval]:
+    """Return, by location, the removal of each key in the results of key_export."""
+    copies = _find_copies(exports)
+    removals = {}
+    for export in exports:
+        for key in export["keys"]:
+            key_id = key["key_id"]
+            if key_id is None:  # check mode has not generated it
+                continue
+            if key_id in copies:
+                removals[key["key"]] = DerivedRemoval(key_id, (copies[key_id],))
+            else:
+                removals[key["key"]] = DerivedRemoval(key_id, (), _explain_no_copy(key["key"], key_id, export))
+    return removals
+
+
+def _find_copies(exports: Sequence[Row]) -> dict[str, VerifiedExport]:
+    """Return, by key ID, an export that can be opened once all delivered keys have left the station."""
+    without_copy = set()
+    for export in exports:
+        without_copy.update(_list_key_ids(export))
+
+    copies = {}
+    while True:
+        known_count = len(copies)
+        for export in exports:
+            recipients = export["_recipients"]
+            if recipients is None or without_copy.intersection(recipients):
+                continue
+            for key_id in without_copy.intersection(_list_key_ids(export)):
+                copies[key_id] = VerifiedExport(key_id, export["dest"])
+                without_copy.remove(key_id)
+        if len(copies) == known_count:
+            return copies
+
+
+def _list_key_ids(export: Row) -> list[str]:
+    return [key["key_id"] for key in export["keys"] if key["key_id"]]
+
+
+def _explain_no_copy(location: str, key_id: str, export: Row) -> str:
+    if export["_recipients"] is None:
+        cause = "it is missing, has changed, or was encrypted to another recipient"
+        remedy = "Add an export with another dest for this key"
+    else:
+        cause = "it can be opened only with a key that this delivery would remove"
+        remedy = "Set password_to and encrypt_to to a key that the owner already has"
+    return (
+        f"{location}: the key {key_id[:16]}... is kept, because {export['dest']} is no copy of it: {cause}. "
+        f"{offer(remedy, 'correct')}, and run deliver again"
+    )

@@ -1,0 +1,49 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Collect the evidence for the keys that a run removes although no operator has named them.
+
+Such a run derives items with ``state: absent``. For each it hands private_key a ``DerivedRemoval``, without which the
+host leaves the key (module_utils/_generation/permits.py). delivery_evidence.py and retirement_evidence.py build those
+of their playbooks, and _rotation/rotation_evidence.py those of a rotation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_evidence
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import Ban, RemovalEvidence
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.removal import CheckedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class DerivedRemoval:
+    """The key that a run has seen at a location, and what it has established about that key.
+
+    Attributes:
+        warning: What to tell the operator if the key stays, where the run knows what is lacking.
+    """
+
+    key_id: str
+    evidence: tuple[RemovalEvidence, ...]
+    warning: str | None = None
+
+
+def find_bans(vault: Vault | None, key_ids: Collection[str], stolen: Collection[str]) -> list[Ban]:
+    """Return the bans of these keys. ``stolen`` has those that this run bans, which check mode does not note."""
+    banned = {*stolen, *standing.find_banned(vault, key_ids)}.intersection(key_ids)
+    return [Ban(key_id) for key_id in sorted(banned)]
+
+
+def encode(removals: Mapping[str, DerivedRemoval]) -> dict[str, CheckedKey]:
+    """Return the form in which a host receives the removals, by location."""
+    checked = {}
+    for location, removal in removals.items():
+        evidence = removal_evidence.encode(removal.evidence)
+        checked[location] = CheckedKey(key_id=removal.key_id, evidence=evidence, warning=removal.warning)
+    return checked
