@@ -54,14 +54,19 @@ class RetirementOption(TypedDict):
     hosts: list[str]
 
 
-class Options(StateDirOptions, PolicyOptions):
+class OriginOptions(TypedDict, total=False):
+    """The internal options with the results from which a run has derived ``keys``."""
+
+    _exports: list[key_export.Row] | None
+    _retirement: RetirementOption | None
+
+
+class Options(StateDirOptions, PolicyOptions, OriginOptions):
     """The module's options."""
 
     recovery_groups: list[dict[str, Any]]
     key_owner: str | None
     keys: list[KeyItem]
-    _exports: list[key_export.Row] | None
-    _retirement: RetirementOption | None
 
 
 class StoreDetails(TypedDict, total=False):

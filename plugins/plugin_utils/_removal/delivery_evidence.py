@@ -41,7 +41,7 @@ def _find_copies(exports: Sequence[Row]) -> dict[str, VerifiedExport]:
     for export in exports:
         without_copy.update(_list_key_ids(export))
 
-    copies = {}
+    copies: dict[str, VerifiedExport] = {}
     while True:
         known_count = len(copies)
         for export in exports:

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Generate, keep, replace or remove the task's keys."""
     host = task.describe_host()
-    retirement = task.params["_retirement"]
+    retirement = task.params.get("_retirement")
     groups = task.params["recovery_groups"] or []
     placement = Placement(task.expected)
     key_owner = task.params["key_owner"]
@@ -39,9 +39,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 def _collect_evidence(host: ManagedHost, params: protocol.Options) -> dict[str, DerivedRemoval] | None:
     """Return the removals of a delivery or a retirement, by location; None if the operator has written the items."""
-    if params["_exports"] is not None:
-        return delivery_evidence.collect(params["_exports"])
-    if params["_retirement"] is not None:
+    exports = params.get("_exports")
+    if exports is not None:
+        return delivery_evidence.collect(exports)
+    retirement = params.get("_retirement")
+    if retirement is not None:
         waived = {item["key"] for item in params["keys"] if item["destroy_unarchived"]}
-        return retirement_evidence.collect(host, params["_retirement"]["results"], waived)
+        return retirement_evidence.collect(host, retirement["results"], waived)
     return None

@@ -149,6 +149,7 @@ def test_a_confirmed_archive_does_not_cover_a_key_that_arrives_after_the_check(s
 # --- A verified copy remains
 
 
+@pytest.mark.system(except_first=1)
 @pytest.mark.parametrize("way", ["password", "public key", "envelope"])
 def test_an_export_that_only_its_own_key_opens_is_no_copy(site, way):
     key_id = _add_key(site, destroy_unarchived=True)
@@ -157,6 +158,7 @@ def test_an_export_that_only_its_own_key_opens_is_no_copy(site, way):
     assert "is no copy of it" in warnings
 
 
+@pytest.mark.system
 def test_the_key_is_delivered_once_its_password_goes_to_another_key(site):
     key_id = _add_key(site, destroy_unarchived=True)
     _add_key(site, "card")
@@ -166,6 +168,7 @@ def test_the_key_is_delivered_once_its_password_goes_to_another_key(site):
     assert not site.has(key_id)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("is_circular", [True, False])
 def test_exports_that_need_each_others_keys_are_no_copies(site, is_circular):
     key_ids = [_add_key(site, name, destroy_unarchived=True) for name in ("first", "second")]
@@ -189,6 +192,7 @@ def test_other_options_do_not_make_a_copy_of_an_export_that_cannot_be_written_ag
     assert site.has(unarchived)
 
 
+@pytest.mark.system
 def test_an_export_is_no_copy_of_a_key_that_arrives_later(site):
     _add_key(site, destroy_unarchived=True)
     exports, rows = site.export(site.keys[0])
