@@ -250,3 +250,23 @@ def test_key_that_only_has_the_name_of_a_successor_is_not_discarded(simulation, 
     site.host.declare("next", {"key": str(successor), "state": "absent"})
     site.play("provision")
     assert not successor.exists()
+
+
+@pytest.mark.system(except_first=1)
+@pytest.mark.parametrize(
+    ("agents", "refusal"),
+    [("replaced", "today's agents cannot recover it"), ("invalid", "today's agents are unknown"), ("the same", None)],
+)
+def test_host_without_groups_removes_only_what_the_agents_of_the_inventory_can_recover(simulation, agents, refusal):
+    site = HostWithKey(simulation, "archived")
+    office = site.world.office
+    if agents == "replaced":
+        for name in office.members[:2]:
+            office.replace(name)
+    site.world.variables["keyops_recovery_groups"] = []
+    groups = "{{ undefined_groups }}" if agents == "invalid" else office.build_groups()
+    site.world.add_host().variables["keyops_recovery_groups"] = groups
+
+    outcome = site.absent()
+    assert outcome.succeeded if refusal is None else refusal in outcome.message
+    assert (site.key_id in site.list_keys()) == bool(refusal)
