@@ -4,8 +4,8 @@
 
 """Convert the audit's findings to SARIF 2.1.0 (an OASIS standard), for code scanning, ticket systems and dashboards.
 
-A file on a host is ``file://HOST/PATH`` (RFC 8089); an object in the vault has only a logical location. Accepted
-findings are included with a suppression, so that consumers keep their history.
+Every result has a physical location, because GitHub rejects the whole file otherwise, as it does for a URI with a
+scheme other than ``file``. Accepted findings are included with a suppression, so that consumers keep their history.
 """
 
 from __future__ import annotations
@@ -78,11 +78,20 @@ def _build_result(row: FindingRow, rule_indexes: Mapping[str, int]) -> SarifObje
 
 
 def _build_location(row: FindingRow) -> SarifObject:
-    """Build a finding's SARIF location, which includes a file URI if the finding is about a file on a host."""
+    """Build a finding's SARIF location."""
     name = f"{row['host'] or 'vault'}:{row['place']}"
-    location: SarifObject = {"logicalLocations": [{"fullyQualifiedName": name, "kind": "resource"}]}
-    if row["host"] and row["place"][:1] == "/":
-        path = quote(row["place"].encode("utf-8", "surrogatepass"))
-        host = quote(row["host"], safe="")
-        location["physicalLocation"] = {"artifactLocation": {"uri": f"file://{host}{path}"}}
-    return location
+    return {
+        "logicalLocations": [{"fullyQualifiedName": name, "kind": "resource"}],
+        "physicalLocation": {"artifactLocation": {"uri": _build_uri(row)}},
+    }
+
+
+def _build_uri(row: FindingRow) -> str:
+    """Return ``file://HOST/PATH`` (RFC 8089) for a file on a host; otherwise the relative ``hosts/HOST`` or ``vault``."""
+    if not row["host"]:
+        return "vault"
+    host = quote(row["host"], safe="")
+    if not row["place"].startswith("/"):
+        return f"hosts/{host}"
+    path = quote(row["place"].encode("utf-8", "surrogatepass"))
+    return f"file://{host}{path}"

@@ -159,14 +159,29 @@ def test_sarif(outcome) -> None:
         assert rules[result["ruleIndex"]] == result["ruleId"]
         assert result["level"] in ("none", "note", "warning", "error") and result["message"]["text"]
         for location in result["locations"]:
-            uri = location.get("physicalLocation", {"artifactLocation": {"uri": "file://h/"}})["artifactLocation"][
-                "uri"
-            ]
-            assert re.fullmatch(r"file://[A-Za-z0-9.%-]+/[A-Za-z0-9._~%/-]*", uri), uri
+            uri = location["physicalLocation"]["artifactLocation"]["uri"]
+            assert re.fullmatch(r"file://[A-Za-z0-9.%-]+/[A-Za-z0-9._~%/-]*|hosts/[A-Za-z0-9.%-]+|vault", uri), uri
     suppressed = [result for result in run["results"] if "suppressions" in result]
     assert [suppression["kind"] for result in suppressed for suppression in result["suppressions"]] == ["external"]
     fingerprints = [result["partialFingerprints"]["keyopsFinding/v1"] for result in run["results"]]
     assert len(set(fingerprints)) == len(fingerprints)
+
+
+@pytest.mark.parametrize(
+    ("host", "place", "uri"),
+    [
+        ("web1", "/etc/a b.key", "file://web1/etc/a%20b.key"),
+        ("web1", "", "hosts/web1"),
+        ("fd00::1", "pkcs11:token=hsm;object=ca", "hosts/fd00%3A%3A1"),
+        ("", "events/1", "vault"),
+    ],
+)
+def test_every_sarif_result_has_a_physical_location(outcome, host, place, uri) -> None:
+    finding = {**outcome[0]["findings"][0], "host": host, "place": place}
+    log = audit_report({**outcome[0], "findings": [finding]}, "sarif")
+
+    (location,) = log["runs"][0]["results"][0]["locations"]
+    assert location["physicalLocation"] == {"artifactLocation": {"uri": uri}}
 
 
 def test_metrics(outcome) -> None:
