@@ -50,9 +50,9 @@ _REMEDIES = {
     errno.EMFILE: "this process has too many open files; raise its limit",
 }
 #: Root bypasses owners and modes, so a denial has another cause.
-_ROOT_DENIED = (
-    "permission is denied even to root: the file or its directory is immutable (check with lsattr, clear with chattr "
-    "-i -a), or a container, SELinux, AppArmor or the file server forbids access"
+_ROOT_DENIAL_CAUSES = (
+    "the file or its directory is immutable (check with lsattr, clear with chattr -i -a), or a container, SELinux, "
+    "AppArmor or the file server forbids access"
 )
 _DENIED = "this user has no permission; use become, or a path that this user can access"
 
@@ -69,8 +69,28 @@ def explain_error(error: OSError, path: str) -> FileError:
 
 def explain_denied(path: str) -> FileError:
     """Return the FileError for denied access to a path, with the remedy for root or for another user."""
-    explanation = _ROOT_DENIED if os.geteuid() == 0 else _DENIED
-    return FileError(f"{path}: {explanation}")
+    if os.geteuid() != 0:
+        return FileError(f"{path}: {_DENIED}")
+
+    directory = _find_visible_directory(path)
+    if directory is None or directory.st_uid == 0:
+        return FileError(f"{path}: permission is denied even to root: {_ROOT_DENIAL_CAUSES}")
+    owner = _platform.get_user_name(directory.st_uid)
+    return FileError(
+        f"{path}: permission is denied even to root, in a directory of the user {owner}. If it is on NFS with "
+        f"root_squash, run as that user (become_user: {owner}). Otherwise {_ROOT_DENIAL_CAUSES}"
+    )
+
+
+def _find_visible_directory(path: str) -> os.stat_result | None:
+    """Return the status of the innermost directory in a path that this process can reach, or None."""
+    while path.strip("/"):
+        with contextlib.suppress(OSError):  # it is missing, or is in the directory that denies access
+            status = os.stat(path)
+            if stat.S_ISDIR(status.st_mode):
+                return status
+        path = os.path.dirname(path)
+    return None
 
 
 @contextlib.contextmanager
