@@ -17,6 +17,11 @@ _SECRET_ID_EXPIRY_HINT = (
     "create a new one: bao write -f -wrap-ttl=1h auth/approle/role/NAME/secret-id"
 )
 _NO_SECRET_ID_HINT = ". No secret ID was sent; set vault.secret_id unless the AppRole has bind_secret_id=false"  # noqa: S105
+_LOCKOUT_HINT = (
+    ". By default, five refused logins cause a lockout of the AppRole for 15 minutes, in which even a valid secret ID "
+    "gets 'permission denied'; wait, or have an administrator end it: bao read sys/locked-users, then "
+    "bao write -f sys/locked-users/MOUNT_ACCESSOR/unlock/ROLE_ID"
+)
 
 
 def build_login_error(options: ServerOptions, response: ServerResponse, token_uses: int) -> KeyopsError:
@@ -35,6 +40,7 @@ def build_login_error(options: ServerOptions, response: ServerResponse, token_us
     hint = ""
     if options.auth_method == "approle":
         hint = _SECRET_ID_EXPIRY_HINT if "secret_id" in options.login else _NO_SECRET_ID_HINT
+        hint += _LOCKOUT_HINT
     return VaultForbidden(
         f"vault.auth_method: {refusal}; check the credential, vault.auth_mount and vault.namespace{hint}"
     )

@@ -7,6 +7,8 @@
 The cache is an in-memory file that is created when this module is imported, which open.py does before Ansible forks. It
 has no name that another user could open. On a system without such files (any but Linux), every worker logs in by
 itself. Entries are lines that are only appended, so they need no lock that a stalled worker could keep.
+
+A credential that the server has refused is not tried again in the run, on any system: a few refusals lock an AppRole.
 """
 
 from __future__ import annotations
@@ -24,6 +26,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers im
 
 #: A token is no longer used when it expires within this many seconds.
 _EXPIRY_MARGIN = 30.0
+
+#: The errors of a login that the server has answered. After any other, a later login may succeed.
+_REFUSALS = (_errors.VaultForbidden, _errors.OptionError)
 
 #: A turn excludes only other processes.
 _thread_lock = threading.Lock()
@@ -56,12 +61,9 @@ def get_shared_token(
         stall_timeout: The seconds to wait for another worker's login.
 
     Raises:
-        KeyopsError: The login failed. The workers that were waiting for that login raise the same error.
+        KeyopsError: The login failed. The workers that were waiting for that login raise the same error; after a
+            refusal, so do all later ones.
     """
-    if _cache_descriptor is None:
-        token, _lifetime = log_in()
-        return token
-
     # All processes of the machine share the monotonic clock.
     waiting_since = time.monotonic()
     if token := _find_usable_token(cache_key, refused):
@@ -71,21 +73,36 @@ def get_shared_token(
         if token := _find_usable_token(cache_key, refused):
             return token
 
-        failure_key = f"{cache_key} failed"
-        failure = get_value(failure_key)
-        if failure:
-            failed_at, class_name, message = failure
-            if failed_at > waiting_since:
-                error_class = getattr(_errors, class_name)
-                raise error_class(message)
-
+        _raise_earlier_failure(cache_key, waiting_since)
         try:
             token, lifetime = log_in()
         except _errors.KeyopsError as error:
-            set_value(failure_key, (time.monotonic(), type(error).__name__, str(error)))
+            _record_failure(cache_key, error)
             raise
         set_value(cache_key, (token, time.monotonic() + lifetime))
         return token
+
+
+def _record_failure(cache_key: str, error: _errors.KeyopsError) -> None:
+    """Share the error of a login with the other workers."""
+    set_value(f"{cache_key} failed", (time.monotonic(), type(error).__name__, str(error)))
+    if isinstance(error, _REFUSALS):
+        turns.set_number(f"{cache_key} refused", 1)  # for the systems without the cache
+
+
+def _raise_earlier_failure(cache_key: str, waiting_since: float) -> None:
+    """Raise the error of a login that was refused in this run, or has failed while this worker was waiting."""
+    failure = get_value(f"{cache_key} failed")
+    if failure:
+        failed_at, class_name, message = failure
+        error_class = getattr(_errors, class_name)
+        if issubclass(error_class, _REFUSALS) or failed_at > waiting_since:
+            raise error_class(message)
+    elif turns.get_number(f"{cache_key} refused"):
+        raise _errors.VaultForbidden(
+            "vault.auth_method: the server has refused this login earlier in the run; see the first error. It is not "
+            "repeated, because that could cause a lockout"
+        )
 
 
 def get_value(cache_key: str) -> Any:

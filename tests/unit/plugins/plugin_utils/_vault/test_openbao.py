@@ -473,6 +473,16 @@ def test_a_refused_login():
             vault.read(["events/1"])
 
 
+@pytest.mark.parametrize(("status", "error"), [(400, "invalid role or secret ID"), (403, "permission denied")])
+def test_a_refused_approle_login_is_sent_once_and_names_the_lockout(status, error):
+    login = {"auth_method": "approle", "token": None, "role_id": "r", "secret_id": f"stale {status}"}
+    with ScriptedServer(lambda _request: (status, {"errors": [error]})) as server:
+        for _host in range(6):
+            with opened(server, **login) as vault, pytest.raises(VaultForbidden, match=r"lockout .* 15 minutes"):
+                vault.read(["events/1"])
+    assert [request.path for request in server.requests] == ["auth/approle/login"]
+
+
 @pytest.fixture(name="certificate", scope="module")
 def _certificate(tmp_path_factory):
     """Of a server at 127.0.0.1, and of one elsewhere; each its own authority."""

@@ -13,8 +13,13 @@ import signal
 
 import pytest
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    OptionError,
+    VaultForbidden,
+    VaultUnavailable,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import token_cache
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.token_cache import (
     get_shared_token,
     get_value,
@@ -147,16 +152,38 @@ def test_those_who_waited_for_a_login_that_failed_fail_with_it(name, rendezvous)
 
     def refuse(server):
         server.logins += 1
-        raise VaultForbidden("no")
+        raise VaultUnavailable("no")
 
     def work():
         server = Server()
-        with pytest.raises(VaultForbidden, match="no"):
+        with pytest.raises(VaultUnavailable, match="no"):
             get_shared_token(name, lambda: refuse(server))
         return str(server.logins)
 
     assert sum(int(logins) for logins in in_children(WORKERS, work)) == 1
     assert get_shared_token(name, Server().log_in), "whoever comes later tries again"
+
+
+@pytest.mark.parametrize(
+    ("has_cache", "refusal"), [(True, VaultForbidden), (True, OptionError), (False, VaultForbidden)]
+)
+def test_a_refused_credential_is_tried_once_in_a_run(name, monkeypatch, has_cache, refusal):
+    if not has_cache:
+        monkeypatch.setattr(token_cache, "_cache_descriptor", None)
+
+    def refuse(server):
+        server.logins += 1
+        raise refusal("refused")
+
+    def work():
+        server = Server()
+        with pytest.raises(refusal, match="refused"):
+            get_shared_token(name, lambda: refuse(server))
+        return str(server.logins)
+
+    assert sorted(in_children(3, work)) == ["0", "0", "1"]
+    assert in_children(1, work) == ["0"]
+    assert get_shared_token(f"{name} with a new secret ID", Server().log_in)
 
 
 def test_a_killed_worker_locks_nobody_out(name):
