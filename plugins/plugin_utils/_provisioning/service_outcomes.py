@@ -8,7 +8,8 @@ A notification has one or two rounds. In the second, the services are notified o
 
 - A service that is running is reloaded or restarted, and must be running afterwards. So must one that an earlier
   notification has left down. Any other stopped service stays stopped.
-- The same holds for the parts of a notified unit that has no process (service_states.py).
+- The same holds for the parts of a notified unit that has no process (service_states.py). A part to which systemd
+  does not pass the action on is reported as not notified, unless ``verify`` decides.
 - If a reload or restart fails, a service does not come back, or ``verify`` fails, the previous key and certificate are
   restored, but never a banned key or a revoked or expired certificate.
 - An unknown service, a unit that does not finish reloading, and a failure in the user's own tasks say nothing about
@@ -17,7 +18,7 @@ A notification has one or two rounds. In the second, the services are notified o
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
@@ -31,7 +32,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ce
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_states import Observation, State
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_states import (
+    Observation,
+    ServiceResult,
+    State,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: In seconds, the pauses between the queries of a unit that is reloading.
@@ -152,12 +157,38 @@ def note_parts(notification: Notification, parts: Mapping[str, list[str]]) -> No
     notification["parts"] = {name: sorted(expected.intersection(units)) for name, units in parts.items()}
 
 
-def find_inherited_actions(notification: Notification, requested: Mapping[str, str]) -> dict[str, str]:
-    """Return, for each part of the notified services, the action that systemd passes on to it."""
-    inherited: dict[str, str] = {}
-    for name, state in requested.items():
-        inherited.update(dict.fromkeys(notification["parts"].get(name, ()), state))
-    return inherited
+def list_expected_parts(notification: Notification, services: Iterable[str]) -> list[str]:
+    """Return the distinct parts of these services that must be running afterwards."""
+    parts = []
+    for name in services:
+        parts += notification["parts"].get(name, ())
+    return list(dict.fromkeys(parts))
+
+
+def list_reached_units(actions: Iterable[Action], results: Mapping[str, ServiceResult]) -> list[str]:
+    """Return the units that these actions reload or restart, directly or because systemd passes them on."""
+    units = []
+    for action in actions:
+        units += service_states.list_reached_units(action["name"], action["state"], results)
+    return units
+
+
+def note_unreached_parts(notification: Notification, reached: Collection[str]) -> list[str]:
+    """Record the parts of notified services that no action reaches, for keys without ``verify``; return warnings."""
+    warnings = []
+    for row in notification["pending"]:
+        if row["key"] not in notification["unverified"]:
+            continue
+        for name in list_services([row]):
+            unreached = [part for part in list_expected_parts(notification, [name]) if part not in reached]
+            if name in reached and unreached:
+                _note_not_notified(notification, row, unreached, f"systemd does not pass it on from {name}")
+                warnings.append(
+                    f"{row['key']}: systemd does not pass the reload or restart of {name} on to {', '.join(unreached)}, "
+                    "which may still use the previous key or certificate. Reload or restart that now, and name it in "
+                    "the key's reload or restart; or set verify"
+                )
+    return warnings
 
 
 def note_unready_keys(notification: Notification, rows: list[Row]) -> None:
@@ -204,8 +235,8 @@ def plan_actions(notification: Notification, before: Mapping[str, Observation]) 
             can_reload = before[name].state in (State.RUNNING, State.RELOADING) and name not in restarted
             actions.append(Action(name=name, state="reloaded" if can_reload else "restarted"))
 
-    requested = {action["name"]: action["state"] for action in actions}
-    for part in find_inherited_actions(notification, requested):
+    requested = [action["name"] for action in actions]
+    for part in list_expected_parts(notification, requested):
         # systemd passes an action on only to the parts that are running.
         if part not in requested and before[part].state in (State.STOPPED, State.FAILED):
             actions.append(Action(name=part, state="restarted"))

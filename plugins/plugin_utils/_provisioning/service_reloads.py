@@ -11,7 +11,7 @@ key_services evaluates them.
   notified once it has finished, or not at all.
 - A unit may be active as soon as its process exists, and exit when it reads the key. Where no ``verify`` would reveal
   that, the services are queried again after the settling time.
-- systemd passes a reload or restart on to a unit's parts (service_states.py), so those are observed too.
+- The parts of a unit without a process (service_states.py) are observed too.
 - All services of a host share each pause, and check mode has none.
 """
 
@@ -59,10 +59,13 @@ def reload(
     else:
         replies = _notify(manager, requested, before)
         unverified = service_outcomes.list_unverified_services(result["notification"])
-        inherited = service_outcomes.find_inherited_actions(result["notification"], requested)
-        _await_restarts(manager, inherited)
+        parts = service_outcomes.list_expected_parts(result["notification"], requested)
+        _await_restarts(manager, parts)
+        restarts = [action for action in result["actions"] if action["state"] == "restarted"]
+        restarted = service_outcomes.list_reached_units(restarts, before)
         skipped = [name for name in requested if service_states.is_reloading(replies[name])]
-        observed.update(_observe(manager, {**inherited, **requested}, skipped, unverified, settling_time))
+        units = [*requested, *(part for part in parts if part not in requested)]
+        observed.update(_observe(manager, units, restarted, skipped, unverified, settling_time))
 
     observed["notification"] = result["notification"]
     observed["actions"] = {name: service_states.shorten(reply) for name, reply in replies.items()}
@@ -105,19 +108,20 @@ def _await_restarts(manager: Manager, parts: Iterable[str]) -> None:
 
 def _observe(
     manager: Manager,
-    requested: Mapping[str, str],
+    units: Collection[str],
+    restarted: Collection[str],
     skipped: Collection[str],
     unverified: Collection[str],
     settling_time: float,
 ) -> dict[str, Any]:
     """Return the services' final states as ``after``, and as ``exited`` those that systemd has restarted meanwhile."""
-    first = _query(manager, requested)
-    notified = [name for name in requested if name not in skipped]
+    first = _query(manager, units)
+    notified = [name for name in units if name not in skipped]
     running = [name for name in notified if service_states.is_running(first[name])]
     watched = [name for name in running if name in unverified]
 
     after = dict(first)
-    if settling_time and any(requested[name] == "restarted" for name in watched):
+    if settling_time and any(name in restarted for name in watched):
         sleep(settling_time)
         after.update(_query(manager, running))
     for pause in service_outcomes.RELOAD_PAUSES:

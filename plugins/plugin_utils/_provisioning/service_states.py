@@ -5,7 +5,8 @@
 """Read the results of the module ``ansible.builtin.service``.
 
 A systemd unit without a process stays active whatever happens to the service. Debian's postgresql.service is one: the
-database runs in its *parts*, the units that it consists of.
+database runs in its *parts*, the units that it consists of or passes a reload on to. systemd passes a restart on to
+the units in ``ConsistsOf`` (their ``PartOf``), but a reload only to those in ``PropagatesReloadTo``.
 """
 
 from __future__ import annotations
@@ -19,7 +20,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 
 ServiceResult = Mapping[str, Any]
 _MAX_MESSAGE_LENGTH = 400
-_PROPERTIES = ("ActiveState", "ConsistsOf", "Id", "NRestarts", "SubState", "Type")
+_PROPERTIES = ("ActiveState", "CanReload", "ConsistsOf", "Id", "NRestarts", "PropagatesReloadTo", "SubState", "Type")
+#: By action, the property that lists the units to which systemd passes it on.
+_PROPAGATION = {"restarted": "ConsistsOf", "reloaded": "PropagatesReloadTo"}
 
 
 class State(enum.Enum):
@@ -104,11 +107,16 @@ def has_process(result: ServiceResult) -> bool:
 
 
 def list_direct_parts(result: ServiceResult) -> list[str]:
-    """Return the services and targets that a unit without a process consists of."""
+    """Return the services and targets to which a unit without a process passes on a restart or a reload."""
     if has_process(result):
         return []
+    return [*_list_units(result, "ConsistsOf"), *_list_units(result, "PropagatesReloadTo")]
+
+
+def _list_units(result: ServiceResult, dependency: str) -> list[str]:
+    """Return the services and targets in one of a unit's lists of dependencies."""
     # systemctl quotes a name that has an escape sequence, and doubles its backslashes.
-    names = [word.strip('"').replace("\\\\", "\\") for word in _get_property(result, "ConsistsOf").split()]
+    names = [word.strip('"').replace("\\\\", "\\") for word in _get_property(result, dependency).split()]
     return [name for name in names if name.endswith((".service", ".target"))]
 
 
@@ -118,6 +126,23 @@ def list_parts(name: str, results: Mapping[str, ServiceResult]) -> list[str]:
     for unit in units:  # also visits those that it appends
         units += [part for part in list_direct_parts(results[unit]) if part in results and part not in units]
     return sorted(unit for unit in units[1:] if has_process(results[unit]))
+
+
+def list_reached_units(name: str, action: str, results: Mapping[str, ServiceResult]) -> list[str]:
+    """Return the units in ``results`` that are ``reloaded`` or ``restarted`` if this one is, including itself."""
+    # The user may have given an alias, or no suffix.
+    full_name = _get_property(results[name], "Id")
+    units = [name, full_name] if full_name in results and full_name != name else [name]
+    for unit in units:  # also visits those that it appends
+        for part in _list_units(results[unit], _PROPAGATION[action]):
+            if part in results and part not in units and _accepts(results[part], action):
+                units.append(part)
+    return units
+
+
+def _accepts(result: ServiceResult, action: str) -> bool:
+    """Return whether a unit can take an action that is passed on to it. systemd skips it in silence otherwise."""
+    return action != "reloaded" or _get_property(result, "CanReload") != "no"
 
 
 def _get_property(result: ServiceResult, name: str) -> str:

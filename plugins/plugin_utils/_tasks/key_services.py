@@ -100,7 +100,8 @@ def _record_attempt(task: _Task, notification: Notification, observed: Mapping[s
     service_outcomes.note_idle_services(notification, before)
     actions = service_outcomes.plan_actions(notification, before)
     notified = {action["name"] for action in actions}
-    warnings = []
+    reached = service_outcomes.list_reached_units(actions, observed["before"])
+    warnings = service_outcomes.note_unreached_parts(notification, reached)
     for name in request["failed"]:
         if name not in notified:
             warnings.append(f"{task.host}: {name} had failed before its key changed, and is not started")

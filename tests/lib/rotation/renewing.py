@@ -153,7 +153,8 @@ class Roles:
 
     def _act(self, name: str, action: str) -> bool:
         """Reload or restart a unit and its running parts. As with systemctl, a part's failure is not reported."""
-        for part in self.services[name].properties.get("ConsistsOf", "").split():
+        dependency = "PropagatesReloadTo" if action == "reloaded" else "ConsistsOf"
+        for part in self.services[name].properties.get(dependency, "").split():
             if self.services[part].state == "active":
                 self._act(part, action)
         return self.services[name].act(action)

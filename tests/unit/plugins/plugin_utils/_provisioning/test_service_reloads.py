@@ -179,3 +179,61 @@ def test_a_unit_without_any_process_needs_verify(properties, verify, warns):
 
     assert host.notify().failures == ()
     assert any("only verify" in warning for warning in host.warnings) == warns
+
+
+PART = "db@main.service"
+
+
+@pytest.mark.parametrize(
+    ("action", "dependencies", "can_reload", "verify", "is_reported"),
+    [
+        ("reload", ["ConsistsOf"], "yes", None, True),
+        ("reload", ["ConsistsOf"], "yes", {"port": 443}, False),
+        ("reload", ["ConsistsOf", "PropagatesReloadTo"], "yes", None, False),
+        ("reload", ["ConsistsOf", "PropagatesReloadTo"], "no", None, True),
+        ("reload", ["PropagatesReloadTo"], "yes", None, False),
+        ("restart", ["ConsistsOf"], "no", None, False),
+        ("restart", ["PropagatesReloadTo"], "yes", None, True),
+    ],
+)
+def test_a_part_counts_as_notified_only_if_systemd_passes_the_action_on(
+    action, dependencies, can_reload, verify, is_reported
+):
+    host = Host(action, {"db": ["active"]}, verify)
+    host.statuses[PART] = ["active"]
+    host.properties = {"db": {"Type": "oneshot", **dict.fromkeys(dependencies, PART)}, PART: {"CanReload": can_reload}}
+
+    assert host.notify().failures == ()
+    assert list(host.notification["not_notified"].get(KEY, {})) == [PART] * is_reported
+    assert [f"of db on to {PART}" in warning for warning in host.warnings] == [True] * is_reported
+
+
+def test_a_reload_must_be_passed_on_at_every_level():
+    host = Host("reload", {"all.target": ["active"]})
+    host.statuses.update({"db.service": ["active"], PART: ["active"]})
+    host.properties = {
+        "all.target": {"Id": "all.target", "ConsistsOf": "db.service"},
+        "db.service": {"Type": "oneshot", "ConsistsOf": PART, "PropagatesReloadTo": PART},
+    }
+    host.notify()
+
+    assert list(host.notification["not_notified"][KEY]) == [PART]
+
+
+@pytest.mark.parametrize("name", [PART, "db@main"])
+def test_naming_the_part_ends_the_warning(name):
+    host = Host("reload", {"db": ["active"], name: ["active"]})
+    host.statuses[PART] = ["active"]
+    host.properties = {"db": {"Type": "oneshot", "ConsistsOf": PART}, name: {"Id": PART}}
+    host.notify()
+
+    assert host.notified == [("db", "reloaded"), (name, "reloaded")]
+    assert (host.warnings, host.notification["not_notified"]) == ([], {})
+
+
+def test_a_unit_that_dies_of_a_propagated_reload_is_down():
+    host = Host("reload", {"db": ["active"]})
+    host.statuses[PART] = ["active", "failed"]
+    host.properties["db"] = {"Type": "oneshot", "PropagatesReloadTo": PART}
+
+    assert host.notify().failures == (f"{PART} is not running",)
