@@ -183,8 +183,9 @@ def note_unreached_parts(notification: Notification, reached: Collection[str]) -
             unreached = [part for part in list_expected_parts(notification, [name]) if part not in reached]
             if name in reached and unreached:
                 _note_not_notified(notification, row, unreached, f"systemd does not pass it on from {name}")
+                parts = ", ".join(unreached)
                 warnings.append(
-                    f"{row['key']}: systemd does not pass the reload or restart of {name} on to {', '.join(unreached)}, "
+                    f"{row['key']}: systemd does not pass the reload or restart of {name} on to {parts}, "
                     "which may still use the previous key or certificate. Reload or restart that now, and name it in "
                     "the key's reload or restart; or set verify"
                 )

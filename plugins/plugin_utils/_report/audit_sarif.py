@@ -87,7 +87,7 @@ def _build_location(row: FindingRow) -> SarifObject:
 
 
 def _build_uri(row: FindingRow) -> str:
-    """Return ``file://HOST/PATH`` (RFC 8089) for a file on a host; otherwise the relative ``hosts/HOST`` or ``vault``."""
+    """Return ``file://HOST/PATH`` (RFC 8089) for a file on a host; otherwise ``hosts/HOST`` or ``vault``."""
     if not row["host"]:
         return "vault"
     host = quote(row["host"], safe="")
