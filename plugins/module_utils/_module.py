@@ -42,7 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     require_libraries,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import selinux_labels
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes, selinux_labels
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -93,9 +93,10 @@ def run_module(argument_spec: ArgumentSpec, flow: Callable[[HostTask[Any]], AnyF
     with (
         _logins.remembered(json.loads(module.params["logins"] or "[]")) as verdicts,
         selinux_labels.use_policy(find_type) as label_warnings,
+        extended_attributes.collect_warnings() as attribute_warnings,
     ):
         outcome = run_flow(flow, task)
-    for warning in label_warnings.values():
+    for warning in [*label_warnings.values(), *attribute_warnings]:
         module.warn(warning)
     logins = {"logins": list(verdicts.values())} if verdicts else {}
     if isinstance(outcome, dict):

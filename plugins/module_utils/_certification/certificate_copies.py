@@ -98,7 +98,7 @@ def plan_copies(item: protocol.KeyItem, ders: list[bytes], warnings: list[str]) 
             safe_files.check_target(paths[option])
             content = b"".join(pem.write("CERTIFICATE", der) for der in desired[option])
             protection = choose_next_protection(file.file if file else None, None, None, None, _MODE, _MODE)
-            new = safe_files.NewFile(paths[option], content, **protection, inherit_attributes=True)
+            new = safe_files.NewFile(paths[option], content, **protection, needs_attributes=True)
             copies.append(CopyUpdate(new, file))
     return tuple(copies)
 

@@ -124,7 +124,7 @@ def build_new_file(item: Target, existing: safe_files.ExistingFile | None, ders:
         is_der = existing is not None and existing.content[:1] == b"\x30" and not pem.looks_like_pem(existing.content)
         content = ders[0] if is_der else b"".join(pem.write("CERTIFICATE", der) for der in ders)
         protection = choose_next_protection(existing, None, None, None, _MODE, _MODE)
-    return safe_files.NewFile(path, content, **protection, inherit_attributes=True)
+    return safe_files.NewFile(path, content, **protection, needs_attributes=True)
 
 
 def complete_chain(new_ders: list[bytes], old: CertificateFile | None) -> list[bytes]:

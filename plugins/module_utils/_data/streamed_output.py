@@ -19,7 +19,12 @@ from collections.abc import Iterator, Sequence
 from typing import TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files, selinux_labels
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
+    extended_attributes,
+    safe_directories,
+    safe_files,
+    selinux_labels,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
 _CHUNK_SIZE = 1 << 20
@@ -218,6 +223,7 @@ class FileOutput(HashingOutput):
         self._flush()
         try:
             selinux_labels.label_draft(self._descriptor, self._directory, os.path.basename(self.path))
+            extended_attributes.inherit(self._descriptor, self._directory, self.path, 0o600)
             os.fsync(self._descriptor)
         except OSError as error:
             raise explain_error(error, self.path) from error

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Drafts: files whose content, mode, owner and SELinux label are on disk before they get their name.
+"""Drafts: files whose content, mode, owner and extended attributes are on disk before they get their name.
 
 If the file system supports ``O_TMPFILE``, a draft has no name, so ``kill -9`` leaves nothing. Otherwise, and briefly
 while it replaces another file, it has a hidden temporary name and is locked until it is renamed. The next writer in
@@ -19,7 +19,12 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_directories, selinux_labels
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
+    extended_attributes,
+    file_owners,
+    safe_directories,
+    selinux_labels,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 
 #: Concurrent fsync calls share the journal's commits. In measurements, more than 4 threads gained nothing.
@@ -33,7 +38,8 @@ class NewFile:
     Attributes:
         owner: A user name or number; None for the process's own.
         group: A group name or number; None for the process's own.
-        inherit_attributes: Whether to copy the ACL and other extended attributes of the file that is replaced.
+        needs_attributes: Whether it is an error if the ACL or another extended attribute of the file that is replaced
+            cannot be copied, because a service may need it to read a key. Otherwise that causes a warning.
         extra_chunks: Chunks to write after ``content``, for data that should not be in memory at once. Iterated only
             once.
     """
@@ -43,7 +49,7 @@ class NewFile:
     mode: int = 0o600
     owner: str | None = None
     group: str | None = None
-    inherit_attributes: bool = False
+    needs_attributes: bool = False
     extra_chunks: Iterable[bytes] = field(default=(), repr=False)
 
 
@@ -60,8 +66,10 @@ class Draft:
         try:
             selinux_labels.label_draft(self.descriptor, directory, self.name)
             os.fchown(self.descriptor, *owner_ids)
-            if file.inherit_attributes:
-                self._inherit_attributes()
+            if file.needs_attributes:
+                self._copy_attributes()
+            else:
+                extended_attributes.inherit(self.descriptor, directory, file.path, file.mode)
             os.fchmod(self.descriptor, file.mode)
             for chunk in itertools.chain([file.content], file.extra_chunks):
                 remaining = memoryview(chunk)
@@ -72,15 +80,12 @@ class Draft:
             self.close()
             raise
 
-    def _inherit_attributes(self) -> None:
+    def _copy_attributes(self) -> None:
         """Copy the extended attributes of the file that will be replaced, if it exists."""
         try:
             old = os.open(self.name, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=self.directory)
         except FileNotFoundError:
             return
-        # Imported lazily, because most files are new.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes
-
         try:
             extended_attributes.copy_attributes(old, self.descriptor, self.file.mode)
         finally:

@@ -11,15 +11,19 @@ On systems and file systems without extended attributes, nothing is copied.
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
+import stat
 import struct
+from collections.abc import Iterator
 
 _POSIX_ACL = "system.posix_acl_access"
+_SELINUX_LABEL = "security.selinux"
 #: The attributes that users and security modules set. Others are internal to the file system, and are not copied.
 _COPIED_PREFIXES = ("user.", "security.", "trusted.", _POSIX_ACL, "system.nfs4_acl")
-#: The kernel recomputes these from the file's content.
-_DERIVED_FROM_CONTENT = ("security.ima", "security.evm")
+#: The kernel recomputes or clears these when the file's content changes.
+_DERIVED_FROM_CONTENT = ("security.ima", "security.evm", "security.capability")
 
 #: The kernel's encoding of an ACL: a version, then the tag, permissions and uid or gid of each entry.
 _VERSION = struct.Struct("<I")
@@ -29,6 +33,64 @@ _GROUP = 0x04
 _MASK = 0x10
 _OTHERS = 0x20
 
+_warning_lists: list[list[str]] = []
+
+
+@contextlib.contextmanager
+def collect_warnings() -> Iterator[list[str]]:
+    """Yield the list that gets a warning for whatever ``inherit`` cannot copy during the block."""
+    _warning_lists.append([])
+    try:
+        yield _warning_lists[-1]
+    finally:
+        _warning_lists.pop()
+
+
+def inherit(target: int, directory: int, path: str, mode: int) -> None:
+    """Give an open file the attributes of the one at ``path`` in an open directory, which it will replace, if any.
+
+    What cannot be copied causes a warning: a CRL or a report must still be written. The SELinux label is left to
+    ``selinux_labels``.
+    """
+    name = os.path.basename(path)
+    try:
+        if not _may_inherit_from(os.lstat(name, dir_fd=directory), target, mode):
+            return
+        source = os.open(name, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=directory)
+        try:
+            if not _may_inherit_from(os.fstat(source), target, mode):  # it may have been swapped meanwhile
+                return
+            changes = _prepare_copy(source, target, mode)
+        finally:
+            os.close(source)
+    except FileNotFoundError:
+        return
+    except OSError as error:
+        _warn(path, "any extended attributes", error)
+        return
+
+    changes.pop(_SELINUX_LABEL, None)
+    for attribute, value in changes.items():
+        try:
+            os.setxattr(target, attribute, value)
+        except OSError as error:
+            _warn(path, f"the extended attribute {attribute}", error)
+
+
+def _may_inherit_from(source: os.stat_result, target: int, mode: int) -> bool:
+    """Return whether a file is regular, and cannot have been planted so that its ACL exposes the new content."""
+    is_public = bool(mode & stat.S_IROTH)
+    is_trusted = source.st_uid in (0, os.geteuid(), os.fstat(target).st_uid)
+    return stat.S_ISREG(source.st_mode) and (is_public or is_trusted)
+
+
+def _warn(path: str, lost: str, error: OSError) -> None:
+    for warnings in _warning_lists:
+        warnings.append(
+            f"{path} did not keep {lost} of the file that it replaces ({error.strerror}); if a program needs that, "
+            "set it again with setfattr or setfacl"
+        )
+
 
 def copy_attributes(source: int, target: int, mode: int) -> None:
     """Copy the extended attributes of one open file to another, which has or will get this ``mode``.
@@ -36,15 +98,23 @@ def copy_attributes(source: int, target: int, mode: int) -> None:
     Raises:
         OSError: An attribute cannot be set. Skipping it could silently cut a service off from its key.
     """
+    for name, value in _prepare_copy(source, target, mode).items():
+        os.setxattr(target, name, value)
+
+
+def _prepare_copy(source: int, target: int, mode: int) -> dict[str, bytes]:
+    """Remove the target's ACL if the source has none, and return the attributes that the target lacks."""
     existing = _read_attributes(target)
     desired = _read_attributes(source)
     if _POSIX_ACL in existing and _POSIX_ACL not in desired:
         os.removexattr(target, _POSIX_ACL)  # the directory's default ACL, which the source does not have
 
+    changes = {}
     for name, value in desired.items():
         inherited = _apply_mode_to_acl(value, mode) if name == _POSIX_ACL else value
         if existing.get(name) != inherited:
-            os.setxattr(target, name, inherited)
+            changes[name] = inherited
+    return changes
 
 
 def _read_attributes(file: int) -> dict[str, bytes]:

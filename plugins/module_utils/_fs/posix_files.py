@@ -13,7 +13,12 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, file_owners, safe_directories
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
+    extended_attributes,
+    file_locks,
+    file_owners,
+    safe_directories,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile, create_drafts, sync
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.file_system import (
     DEFAULT_LIMIT,
@@ -214,9 +219,6 @@ def hold_locks(
 
 
 def _copy_extended_attributes(source_path: str, target: int, mode: int) -> None:
-    # Imported lazily, because most files are new.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes
-
     parent, name = os.path.split(source_path)
     with safe_directories.open_directory(parent) as directory:
         source = os.open(name, _platform.READ_FLAGS | os.O_NOFOLLOW, dir_fd=directory)

@@ -9,6 +9,7 @@ Invariants:
   leaves at most a hidden file (without ``O_TMPFILE``, or during a replacement), which the next write to that directory
   removes.
 - ``write_new`` never overwrites: of two writers, one creates the file and the other learns that it existed.
+- A replacement has the ACL and other extended attributes of the file that it replaces (``extended_attributes``).
 - Given the file that the caller read, ``replace_all`` and ``remove`` act only if it is unchanged.
 - Nothing is written through a symbolic link in the last component, and a key is read through one only if no other user
   could have redirected it. Nothing blocks on a FIFO, or reads more than the given limit.

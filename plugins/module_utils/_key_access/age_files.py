@@ -93,7 +93,7 @@ class IdentityFile:
             content = age.add_identity(content, key, first=True)
         for key in last:
             content = age.add_identity(content, key, first=False)
-        new_file = safe_files.NewFile(self.path, content, **protection, inherit_attributes=True)
+        new_file = safe_files.NewFile(self.path, content, **protection, needs_attributes=True)
         if self.file:
             safe_files.replace_all([new_file], [self.file])
         elif safe_files.write_new([new_file]) != [True]:

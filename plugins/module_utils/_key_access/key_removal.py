@@ -260,7 +260,7 @@ def remove_identities(permits: Mapping[str, Permit], old: safe_files.ExistingFil
     content = age.remove_identities(old.content, permits)
     if any(line.key or line.problem for line in age.read_lines(content)):
         protection = safe_files.choose_replacement_protection(old, None, None, None)
-        safe_files.replace_all([safe_files.NewFile(old.path, content, **protection, inherit_attributes=True)], [old])
+        safe_files.replace_all([safe_files.NewFile(old.path, content, **protection, needs_attributes=True)], [old])
     else:
         safe_files.remove(old.path, old)
 

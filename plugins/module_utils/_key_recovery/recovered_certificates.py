@@ -179,7 +179,7 @@ def _build_certificate_file(
         existing_file, None, item["owner"], item["group"], new_mode=_CERTIFICATE_FILE_MODE, widest=0o777
     )
     new_file = safe_files.NewFile(
-        path, archived_certificates.encode_pem(certificates), **protection, inherit_attributes=True
+        path, archived_certificates.encode_pem(certificates), **protection, needs_attributes=True
     )
     return new_file, existing_file
 

@@ -205,7 +205,7 @@ class _Update:
                 service_updates.mark_pending(key, self._task, self._state_dir)
             safe_files.create_missing_parents(file.path)
             protection = choose_next_protection(old, None, None, None, _MODE, _MODE)
-            new = safe_files.NewFile(file.path, text.encode(), **protection, inherit_attributes=True)
+            new = safe_files.NewFile(file.path, text.encode(), **protection, needs_attributes=True)
             safe_files.replace_all([new], [old])
         self._report_change(file, old, text)
 

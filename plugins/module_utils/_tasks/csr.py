@@ -316,7 +316,7 @@ def _write_csrs(plans: Sequence[_CsrPlan], csrs: Mapping[str, bytes]) -> None:
     """Write the new CSRs, which are given by path, and set the mode and owner of those kept."""
     to_sign = [plan for plan in plans if plan.needs_signing]
     files = [
-        safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, inherit_attributes=True) for plan in to_sign
+        safe_files.NewFile(plan.path, csrs[plan.path], **plan.protection, needs_attributes=True) for plan in to_sign
     ]
     for plan in to_sign:
         safe_files.create_missing_parents(new_directories.get_first_file(plan.item["key"], plan.path))

@@ -254,7 +254,7 @@ def _write(spec: ExportSpec, path: str, content: bytes, existing: ExistingFile |
     Fail if another process has written to the path.
     """
     protection = choose_next_protection(existing, spec.mode, spec.item["owner"], spec.item["group"])
-    file = NewFile(path, content, **protection, inherit_attributes=True)
+    file = NewFile(path, content, **protection, needs_attributes=True)
     if existing is not None:
         safe_files.replace_all([file], [existing])
         return

@@ -51,6 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultError,
     require_libraries,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
@@ -190,6 +191,7 @@ class LifecycleAction(ModuleRunner):
     #: Warnings about options that may not mean what the user typed, and about a newly created vault.
     _option_warnings: Sequence[str] = ()
     _guard_warnings: Sequence[str] = ()
+    _attribute_warnings: Sequence[str] = ()
     _vaults: Sequence[Any] = ()
     _host_vaults: HostVaults | None = None
     _sharing: shared_hsms.DeclaredSharing
@@ -222,6 +224,7 @@ class LifecycleAction(ModuleRunner):
         try:
             with contextlib.ExitStack() as resources:
                 resources.callback(_imports.report)
+                self._attribute_warnings = resources.enter_context(extended_attributes.collect_warnings())
                 require_evaluated(self._user_options)
                 require_libraries()
                 if self._requires_connection:
@@ -524,6 +527,7 @@ class LifecycleAction(ModuleRunner):
         warnings = list(_supported.list_version_warnings("the controller", _supported.CONTROLLERS))
         warnings += self._option_warnings
         warnings += self._guard_warnings
+        warnings += self._attribute_warnings
         for vault in self._vaults:
             warnings += vault.warnings()
         if warnings:

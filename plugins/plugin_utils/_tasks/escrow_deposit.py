@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import itertools
 import os
+import stat
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -28,6 +29,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
+    extended_attributes,
+    safe_directories,
+    selinux_labels,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import escrow_deposit as protocol
@@ -103,6 +109,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         if is_new and previous and event_log.find_missing_heads(task.vault, [previous.log_head]):
             warnings.append(_keep_previous(dest, task.check_mode))
         if is_new and not task.check_mode:
+            _inherit_attributes(unfinished, dest)
             # Write the event first, so that a killed run leaves no deposit that is missing from the owner's log.
             detail = f"group {group}: {len(keys)} keys, digest {manifest.digest}"
             task.log.write("deposit", "success", detail=detail)
@@ -120,6 +127,15 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "results": list_keys_not_current(survey, written),
         "warnings": warnings,
     }
+
+
+def _inherit_attributes(unfinished: str, dest: str) -> None:
+    """Give a new deposit the SELinux label and other extended attributes of the one that it will replace."""
+    parent = os.path.realpath(os.path.dirname(dest))
+    with safe_directories.open_directory(parent) as directory, open(unfinished, "rb") as file:
+        mode = stat.S_IMODE(os.fstat(file.fileno()).st_mode)
+        selinux_labels.label_draft(file.fileno(), directory, os.path.basename(dest))
+        extended_attributes.inherit(file.fileno(), directory, dest, mode)
 
 
 def _keep_previous(dest: str, check_mode: bool) -> str:

@@ -390,7 +390,7 @@ def _build_new_key_file(decision: PlannedAction, content: bytes) -> safe_files.N
     spec = decision.spec
     old = decision.existing.required_file if decision.existing else None
     protection = choose_next_protection(old, spec.mode, spec.owner, spec.group)
-    return safe_files.NewFile(spec.path, content, **protection, inherit_attributes=True)
+    return safe_files.NewFile(spec.path, content, **protection, needs_attributes=True)
 
 
 def _map_all(function: Callable[[_Item], _Result], items: Sequence[_Item], has_passphrases: bool) -> list[_Result]:

@@ -15,8 +15,9 @@ from pathlib import Path
 import pytest
 from key_files import file_acl
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes, safe_files
 
 SERVICE, OTHER = 8, 9
 
@@ -40,7 +41,7 @@ def replace(path: Path, mode: int | None = None) -> None:
     seen = safe_files.read_existing(str(path))
     assert seen is not None
     named = safe_files.choose_replacement_protection(seen, mode, None, None)
-    safe_files.replace_all([safe_files.NewFile(str(path), b"new", **named, inherit_attributes=True)], [seen])
+    safe_files.replace_all([safe_files.NewFile(str(path), b"new", **named, needs_attributes=True)], [seen])
     assert path.read_bytes() == b"new"
 
 
@@ -112,7 +113,7 @@ def test_a_file_that_was_closed_meanwhile_is_not_opened_again(path: Path) -> Non
     seen = safe_files.read_existing(str(path))
     path.chmod(0o600)
     with pytest.raises(FileError):
-        safe_files.replace_all([safe_files.NewFile(str(path), b"new", 0o640, inherit_attributes=True)], [seen])
+        safe_files.replace_all([safe_files.NewFile(str(path), b"new", 0o640, needs_attributes=True)], [seen])
     assert (path.read_bytes(), stat.S_IMODE(path.stat().st_mode)) == (b"old", 0o600)
 
 
@@ -128,3 +129,56 @@ def test_a_group_that_is_not_the_old_one_gets_no_more_than_everybody(monkeypatch
             "owner": None,
             "group": None,
         }
+
+
+def test_every_replacement_keeps_the_attributes(path: Path) -> None:
+    file_acl.let_group_read(path, SERVICE)
+    os.setxattr(path, "user.purpose", b"report")
+    safe_files.replace(safe_files.NewFile(str(path), b"new", 0o640))
+    assert file_acl.group_can_read(path, SERVICE) and os.getxattr(path, "user.purpose") == b"report"
+
+
+def test_a_streamed_replacement_keeps_the_attributes_and_stays_private(path: Path) -> None:
+    file_acl.let_group_read(path, SERVICE)
+    os.setxattr(path, "user.purpose", b"mailbox")
+    with streamed_output.create_output(str(path)) as output:
+        output.write(b"new")
+        output.finish()
+        output.publish(replacing=True)
+    assert (path.read_bytes(), os.getxattr(path, "user.purpose")) == (b"new", b"mailbox")
+    assert not file_acl.group_can_read(path, SERVICE)
+
+
+def test_a_refused_attribute_that_is_not_needed_causes_a_warning(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse_one(file: int, name: str, value: bytes) -> None:
+        if name == "user.refused":
+            raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
+        set_attribute(file, name, value)
+
+    for name in ("user.first", "user.refused", "user.last"):
+        os.setxattr(path, name, b"1")
+    set_attribute = os.setxattr
+    monkeypatch.setattr(os, "setxattr", refuse_one)
+    with extended_attributes.collect_warnings() as warnings:
+        safe_files.replace(safe_files.NewFile(str(path), b"new"))
+
+    assert path.read_bytes() == b"new" and {"user.first", "user.last"} <= set(os.listxattr(path))
+    assert ["did not keep the extended attribute user.refused" in warning for warning in warnings] == [True]
+
+
+def test_a_replaced_link_passes_on_nothing(path: Path) -> None:
+    os.setxattr(path, "user.purpose", b"report")
+    link = path.with_name("link")
+    link.symlink_to(path)
+    with extended_attributes.collect_warnings() as warnings:
+        safe_files.replace(safe_files.NewFile(str(link), b"new"))
+    assert not link.is_symlink() and "user.purpose" not in os.listxattr(link) and not warnings
+
+
+@pytest.mark.needs("root")
+@pytest.mark.parametrize(("mode", "is_inherited"), [(0o640, False), (0o644, True)])
+def test_only_a_public_file_inherits_from_another_users(path: Path, mode: int, is_inherited: bool) -> None:
+    file_acl.let_group_read(path, SERVICE)
+    os.chown(path, OTHER, OTHER)
+    safe_files.replace(safe_files.NewFile(str(path), b"new", mode))
+    assert ("system.posix_acl_access" in os.listxattr(path)) == is_inherited

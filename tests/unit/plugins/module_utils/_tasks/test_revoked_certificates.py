@@ -9,6 +9,7 @@ from __future__ import annotations
 import datetime
 import hashlib
 import multiprocessing
+import os
 import shutil
 import ssl
 import subprocess
@@ -170,6 +171,18 @@ def test_concurrent_runs_lose_no_revocation(ca: CaFiles) -> None:
     for run in runs:
         run.join()
     assert all(is_revoked(ca, certificate) for certificate in certificates)
+
+
+def test_a_new_crl_keeps_the_extended_attributes(ca: CaFiles) -> None:
+    revoke(ca)
+    files = list(find_crl(ca).parent.glob("crl.*"))
+    for file in files:
+        os.setxattr(file, "user.label", b"cert_t")
+    certificate = issue(ca, request(ca))
+    revoke(ca, certificate)
+
+    assert is_revoked(ca, certificate)
+    assert [os.getxattr(file, "user.label") for file in files] == [b"cert_t"] * 2
 
 
 def test_a_read_only_directory(ca: CaFiles, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -97,6 +97,16 @@ def test_keys_come_back_from_the_deposit_alone(escrow):
         assert scene.recover(host, request, key_id, f"{number}.key")["changed"]
 
 
+@pytest.mark.system
+def test_a_new_deposit_keeps_the_extended_attributes(escrow):
+    escrow.write()
+    os.setxattr(escrow.deposit, "user.backup", b"daily")
+    escrow.archive("third.key")
+
+    assert escrow.write()["key_count"] == 3
+    assert os.getxattr(escrow.deposit, "user.backup") == b"daily"
+
+
 def test_deposit_receipt_and_what_came_since(escrow, monkeypatch):
     assert escrow.write(check_mode=True)["changed"] and not escrow.deposit.exists()
     assert escrow.write()["changed"]
