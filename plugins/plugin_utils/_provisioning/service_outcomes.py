@@ -159,7 +159,7 @@ def note_parts(notification: Notification, parts: Mapping[str, list[str]]) -> No
 
 def list_expected_parts(notification: Notification, services: Iterable[str]) -> list[str]:
     """Return the distinct parts of these services that must be running afterwards."""
-    parts = []
+    parts: list[str] = []
     for name in services:
         parts += notification["parts"].get(name, ())
     return list(dict.fromkeys(parts))
