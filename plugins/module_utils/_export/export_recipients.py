@@ -1,10 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find out which private keys an owner needs to open an export, so that a delivery does not remove their last copy.
-
-The released option ``format`` chooses between a token, which needs no key, and the formats of files.
-"""
+"""Find out which private keys an owner needs to open an export, so that a delivery does not remove their last copy."""
 
 from __future__ import annotations
 
@@ -22,8 +19,6 @@ def find_key_ids(plan: Plan) -> list[str] | None:
     Return None if the destination is not known to hold the export that the options describe.
     """
     spec = plan.spec
-    if spec.format == "token":
-        return []
     if plan.action == "delivered" and not _is_as_described(plan):
         return None
 

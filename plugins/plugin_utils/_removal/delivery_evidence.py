@@ -56,7 +56,8 @@ def _find_copies(exports: Sequence[Row]) -> dict[str, VerifiedExport]:
 
 
 def _list_key_ids(export: Row) -> list[str]:
-    return [key["key_id"] for key in export["keys"] if key["key_id"]]
+    """Return the IDs of an export's keys that are still on the station. Only those have an algorithm."""
+    return [str(key["key_id"]) for key in export["keys"] if key["algorithm"]]
 
 
 def _explain_no_copy(location: str, key_id: str, export: Row) -> str:

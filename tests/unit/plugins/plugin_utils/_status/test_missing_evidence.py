@@ -193,6 +193,18 @@ def test_other_options_do_not_make_a_copy_of_an_export_that_cannot_be_written_ag
 
 
 @pytest.mark.system
+def test_a_password_may_go_to_a_key_that_its_owner_has_fetched_earlier(site):
+    _add_key(site, "first", destroy_unarchived=True)
+    key_id = _add_key(site, "second", destroy_unarchived=True)
+    first, second = site.keys
+    exports = [_describe_export(site, "first", [first], None), _describe_export(site, "second", [second], first)]
+    _deliver(site, exports[0])
+    Path(exports[0]["dest"]).unlink()
+    _deliver(site, *exports)
+    assert not site.has(key_id)
+
+
+@pytest.mark.system
 def test_an_export_is_no_copy_of_a_key_that_arrives_later(site):
     _add_key(site, destroy_unarchived=True)
     exports, rows = site.export(site.keys[0])
