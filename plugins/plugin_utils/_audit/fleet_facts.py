@@ -89,6 +89,7 @@ class ObservedVault:
         head: The number and digest of the latest event.
         expected_keys: By host and key location, the ID of the archived key that is expected there.
         differences: The recorded keys that the audited hosts lack.
+        moved_keys: For some of those, another audited host that declares and has the key or its successor.
         survey: The recoverability of every key.
         events: The events that the archive status needs.
         unlayered: By key ID, a recovery group that can decrypt the key without a post-quantum key. None if the vault
@@ -113,6 +114,7 @@ class ObservedVault:
     head: tuple[int, str] = (0, "0" * 64)
     expected_keys: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     differences: tuple[Difference, ...] = ()
+    moved_keys: Mapping[Difference, str] = field(default_factory=dict)
     survey: Survey = field(default_factory=Survey)
     events: tuple[Event, ...] = ()
     unlayered: Mapping[str, str] | None = None

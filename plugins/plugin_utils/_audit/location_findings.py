@@ -20,8 +20,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
     TSS2,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     AbsentKey,
     Extent,
@@ -30,13 +31,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     UnreadableKey,
     reject_unknown,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences, holdings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Cause, Difference, Presence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_differences, key_sightings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _MISSING_DIRECTORY_SEVERITY = "medium"
+_MOVED_KEY_SEVERITY = "medium"
 #: The names of the options of private_key_info that can stop a search early.
 _SEARCH_LIMIT = re.compile(r"search\.max_(?:files|seconds|results)")
 _UNREACHED = (
@@ -102,9 +104,8 @@ def evaluate(hosts: Sequence[HostSurvey], vault: ObservedVault | None, inventory
         unchecked = _find_unchecked(host, unreached, existing_key_ids, vault) if vault and unreached else set()
         for path, reasons in skipped.items():
             yield _report_skipped(host, path, reasons, location_notes.normalize(path) in unchecked)
-    if vault:
-        for difference in vault.differences:
-            yield _report_difference(difference, existing_key_ids, vault, inventory)
+    if vault and vault.differences:
+        yield from _report_differences(hosts, existing_key_ids, vault, inventory)
 
 
 def add_differences(
@@ -128,7 +129,28 @@ def add_differences(
 
     held = {(host.name, key.key_id) for host in hosts for key in host.keys}
     lacking = [key for key in found if key.cause is Cause.MISSING or (key.host, key.key_id) not in held]
-    return replace(observed, differences=tuple(key for key in lacking if key.host in present))
+    audited = tuple(key for key in lacking if key.host in present)
+    moved_keys = _find_moved_keys(vault, audited, hosts, observed.replacements)
+    return replace(observed, differences=audited, moved_keys=moved_keys)
+
+
+def _find_moved_keys(
+    vault: Vault, found: Sequence[Difference], hosts: Sequence[HostSurvey], replacements: Collection[str]
+) -> dict[Difference, str]:
+    """Return, for missing keys, another host that declares and has the key, or the key to which it has rotated."""
+    missing = [difference for difference in found if difference.cause is Cause.MISSING]
+    if not missing:
+        return {}
+    moved_keys: dict[Difference, str] = {}
+    for host in hosts:
+        key_ids = {key.key_id for key in host.keys if kept_files.is_in_use(key) and not key.declared.is_absent}
+        for difference in missing:
+            key_id = difference.key_id
+            if key_id not in key_ids and key_notes.build_replacement_path(key_id, host.name) in replacements:
+                key_id = holdings.follow_rotations(vault, host.name, key_id)
+            if key_id in key_ids and host.name != difference.host:
+                moved_keys.setdefault(difference, host.name)
+    return moved_keys
 
 
 def _describe_presence(host: HostSurvey, absent: Sequence[str]) -> Presence:
@@ -191,6 +213,33 @@ def _find_unchecked(
     unseen = differences.find_missing_archived(presence, vault.expected_keys.get(host.name, {}))
     locations = [location for location, key_id in unseen.items() if key_id not in existing_key_ids]
     return {location_notes.normalize(age_locations.get_file(location)) for location in locations}
+
+
+def _report_differences(
+    hosts: Sequence[HostSurvey],
+    existing_key_ids: Collection[str | None],
+    vault: ObservedVault,
+    inventory: Sequence[str],
+) -> Iterator[Finding]:
+    """Yield a finding for each recorded key that its location lacks."""
+    absent_ca_keys: set[tuple[str, str]] = set()
+    for host in hosts:
+        ca_keys = [key for key in host.absent if key.declared.usage == "certificate_signing"]
+        absent_ca_keys.update((host.name, key.path) for key in ca_keys)
+
+    for difference in vault.differences:
+        finding = _report_difference(difference, existing_key_ids, vault, inventory)
+        other_host = vault.moved_keys.get(difference)
+        if finding.kind is not finding_kinds.KEY_MISSING:
+            yield finding
+        elif other_host:
+            detail = f"{finding.detail}, but {other_host} declares and has it or its successor"
+            remedy = f"In a failover cluster, nothing is needed. Otherwise: {finding.remedy}"
+            yield replace(finding, detail=detail, severity=_MOVED_KEY_SEVERITY, remedy=remedy)
+        elif (difference.host, difference.location) in absent_ca_keys:
+            yield replace(finding, remedy=f"{absent_cas.OPTION_HINT}. {finding.remedy}")
+        else:
+            yield finding
 
 
 def _report_difference(

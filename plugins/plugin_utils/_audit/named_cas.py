@@ -15,11 +15,15 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
@@ -76,6 +80,23 @@ def _build_ca(host: object, key: object, certificate: object) -> NamedCa:
     elif not os.path.isabs(location):
         location = ""
     return NamedCa(str(host or ""), location, "" if host else str(certificate or ""))
+
+
+def read_dates(cas: Iterable[NamedCa], playbook_dir: str) -> dict[str, CaDates]:
+    """Return, by key identifier, the dates of the CAs on the controller that have a CRL in their default records."""
+    dates_by_id = {}
+    for named in cas:
+        if not named.certificate:
+            continue
+        path = controller_paths.resolve_near_playbook(named.certificate, playbook_dir)
+        try:
+            ca = CertificateAuthority(safe_files.read_file(path, follow_links=True), ())
+        except KeyopsError:  # an auditor may lack the CA's files, which ``observe`` notes
+            continue
+        dates = crl_dates.describe(ca, Records(None, path, ca.key_id))
+        if dates["id"] and dates["next_update"]:
+            dates_by_id[dates["id"]] = dates
+    return dates_by_id
 
 
 def observe(

@@ -9,16 +9,12 @@ The items that a rotation skips without failing are exempt: absent ones, and tho
 
 from __future__ import annotations
 
-import datetime
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import CaRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import crl_findings, finding_kinds, kept_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
@@ -33,16 +29,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     revoked_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-#: Half of the time that an offline CA has for its next CRL.
-_OFFLINE_CRL_NOTICE = datetime.timedelta(days=30)
-_CRL_DISTRIBUTION_POINTS = "2.5.29.31"
 
+def add_vault_facts(
+    vault: Vault, hosts: Iterable[HostSurvey], observed: ObservedVault, ca_files: Mapping[str, CaDates]
+) -> ObservedVault:
+    """Return the audit's facts about the vault with its notes on the declared keys of these hosts.
 
-def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: ObservedVault) -> ObservedVault:
-    """Return the audit's facts about the vault with its notes on the declared keys of these hosts."""
+    ``ca_files`` is the result of ``named_cas.read_dates``.
+    """
     keys = [key for host in hosts for key in host.keys if _is_rotated(key)]
     leaves: set[revoked_cas.Leaf] = set()
     for key in keys:
@@ -50,7 +46,7 @@ def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: Observe
     try:
         revoked = certificate_standing.find_revoked(vault, leaves)
         recorded = observed_keys.read_all(vault, {key.host for key in keys})
-        cas = certificate_states.read_cas(vault, recorded)
+        crls = crl_findings.find(vault, keys, recorded, ca_files)
     except VaultForbidden as error:
         detail = f"revocations and rollbacks were not checked: {error}"
         return replace(observed, findings=(*observed.findings, Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail)))
@@ -63,60 +59,11 @@ def add_vault_facts(vault: Vault, hosts: Iterable[HostSurvey], observed: Observe
     skipped = _find_skipped(vault, [key for key in keys if key.key_id in observed.departed]) - reassigned
     return replace(
         observed,
-        findings=(*observed.findings, *_find_expiring_crls(cas, _find_crl_issuers(keys, recorded))),
+        findings=(*observed.findings, *crls),
         revoked=revoked,
         rolled_back=frozenset(rolled_back),
         skipped=skipped,
     )
-
-
-def _find_crl_issuers(keys: Sequence[ObservedKey], recorded: Mapping[str, observed_keys.ObservedKeys]) -> set[str]:
-    """Return the names of the CAs whose CRLs are known to be used. A ``crl_file`` may have that of any CA."""
-    has_members = any(key.declared.options.get("crl_file") for key in keys)
-    digests = {canonical.hash_bytes(found.der) for key in keys for found in key.certificates if _names_crl(found.der)}
-    certificates = [entry.certificate for entries in recorded.values() for entry in entries.values()]
-    return {found.issuer for found in certificates if found and (has_members or found.digest in digests)}
-
-
-def _names_crl(der: bytes) -> bool:
-    try:
-        return _CRL_DISTRIBUTION_POINTS in (certificate_parts.read(der, tolerant=True).extensions or {})
-    except FormatError:  # a CSR, or a certificate that no client can use
-        return False
-
-
-def _find_expiring_crls(cas: Iterable[CaRow], used: Collection[str]) -> Iterator[Finding]:
-    """Yield a finding for each CRL that the status shows as expired or overdue. ``used`` has names of CAs."""
-    for ca in cas:
-        if ca["mount"]:  # a PKI engine renews its CRL without a run, so the recorded dates prove nothing
-            continue
-        name = escape_controls(ca["name"])
-        end = ca["crl_expires"] or ""
-        # Every CA signs a CRL, even if nothing reads it.
-        severity = "" if ca["name"] in used or ca["needed_from"] else "info"
-        if ca["crl_state"] == "expired":
-            yield Finding(
-                finding_kinds.CRL_EXPIRED,
-                location=name,
-                detail=f"its CRL expired on {end}",
-                subject=end,
-                severity=severity,
-            )
-        elif ca["crl_state"] == "overdue" or _is_ceremony_overdue(ca):
-            yield Finding(
-                finding_kinds.CRL_EXPIRING,
-                location=name,
-                detail=f"its CRL expires on {end}",
-                subject=end,
-                severity=severity,
-            )
-
-
-def _is_ceremony_overdue(ca: CaRow) -> bool:
-    """Return whether an offline CA is needed, and its CRL is about to expire."""
-    if not ca["needed_from"] or not ca["crl_expires"]:
-        return False
-    return max(times.parse(ca["needed_from"]), times.parse(ca["crl_expires"]) - _OFFLINE_CRL_NOTICE) <= times.now()
 
 
 def _find_skipped(vault: Vault, departed_keys: Iterable[ObservedKey]) -> frozenset[tuple[str, str]]:

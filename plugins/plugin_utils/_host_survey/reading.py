@@ -53,7 +53,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     UnreadableKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import UNDECLARED, Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import revoked_cas
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.
@@ -138,7 +138,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
     def read_location(row: protocol.Row) -> Location:
         """Parse an entry of the ``results`` of private_key_info."""
         if not row["exists"]:
-            return _read_missing_key(row)
+            return _read_missing_key(row, declared_by_path)
         key = _read_key(name, row, certificates_by_key, declared_by_path, installed)
         if row.get("key_id") and not key.key_id:
             reader.malformed_count += 1
@@ -266,11 +266,11 @@ def _merge_receipts(listed: Iterable[ObservedReceipt], keys: Iterable[ObservedKe
     return tuple(receipts.values())
 
 
-def _read_missing_key(row: protocol.Row) -> AbsentKey | NotSearched:
+def _read_missing_key(row: protocol.Row, declared_by_path: Mapping[str, Declaration]) -> AbsentKey | NotSearched:
     """Parse the row of a key that the host has not seen. With an error, it could not look, and the key may exist."""
     path = host_rows.require_text(row["key"])
     if not row.get("error"):
-        return AbsentKey(path)
+        return AbsentKey(path, declared_by_path.get(path, UNDECLARED))
     error = row["error"]
     has_wrong_pin = isinstance(error, Mapping) and error.get("class") == "WrongPin"
     return NotSearched(Extent.NAMED_KEY, _read_error_message(error) or "unreadable", path, has_wrong_pin)

@@ -225,9 +225,10 @@ class UnreadableKey(ObservedKey):
 
 @dataclass(frozen=True, slots=True)
 class AbsentKey:
-    """A location that the task names, and at which the host has found no key."""
+    """A location that the task names, and at which the host has found no key; ``declared`` is its item."""
 
     path: str
+    declared: Declaration = declarations.UNDECLARED
 
 
 class Extent(enum.Enum):

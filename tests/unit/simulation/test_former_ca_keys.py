@@ -4,6 +4,7 @@
 """A CA's former key keeps revoking, lost records fail a compromise, and the audit reports an expiring CRL."""
 
 import datetime
+import json
 import re
 import shutil
 from pathlib import Path
@@ -215,22 +216,30 @@ def test_a_former_key_in_rotation_dir_is_reported_until_it_is_moved(site):
     assert site.is_first_leaf_revoked()
 
 
-def test_an_expired_crl_fails_the_audit_only_if_it_is_used(site, monkeypatch):
+def check_expired_crl(site):
+    """The audit can read the CRL, and so fails, only if the CA is on the controller."""
+    outcome = site.play("audit")
+    (report,) = site.fleet.directory.rglob("audit.json")
+    severities = {row["severity"] for row in json.loads(report.read_text())["findings"] if row["id"] == "KL053"}
+    is_on_host = "host" in site.leaf["issuer"]["authority"]
+    assert severities == {"medium" if is_on_host else "high"}
+    assert outcome.succeeded == is_on_host
+
+
+def test_an_expired_crl_is_more_than_information_only_if_it_is_used(site, monkeypatch):
     del site.leaf["issuer"]["authority"]["crl_url"]
     site.recertify()
     pass_time(monkeypatch, 31)
     site.succeed("audit")
     site.leaf["crl_file"] = str(site.fleet.directory / "crls.pem")
-    outcome = site.play("audit")
-    assert not outcome.succeeded and "KL053" in outcome.screen
+    check_expired_crl(site)
 
 
 def test_the_audit_reports_an_expiring_crl(site, monkeypatch):
     pass_time(monkeypatch, 29)
     assert "KL054" in site.play("audit").screen
     pass_time(monkeypatch, 2)
-    outcome = site.play("audit")
-    assert not outcome.succeeded and "KL053" in outcome.screen
+    check_expired_crl(site)
     site.succeed("rotate")
     screen = site.play("audit").screen
     assert "KL053" not in screen and "KL054" not in screen

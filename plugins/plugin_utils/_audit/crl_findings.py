@@ -1,0 +1,133 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find the CRLs that have expired or soon will.
+
+A CRL can be signed without the vault, so a date in the vault may be outdated. Only a CRL that this audit has read can
+have a severity above ``medium``.
+"""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import CaRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Half of the time that an offline CA has for its next CRL.
+_OFFLINE_CRL_NOTICE = datetime.timedelta(days=30)
+_CRL_DISTRIBUTION_POINTS = "2.5.29.31"
+_UNSEEN_SEVERITY = "medium"
+
+
+def find(
+    vault: Vault,
+    keys: Sequence[ObservedKey],
+    recorded: Mapping[str, observed_keys.ObservedKeys],
+    ca_files: Mapping[str, CaDates],
+) -> list[Finding]:
+    """Return the findings about the CRLs of the recorded keys' CAs.
+
+    Args:
+        ca_files: By key identifier, the dates in the files of the CAs on the controller.
+    """
+    used = _find_crl_issuers(keys, recorded)
+    findings: list[Finding] = []
+    for ca_id, issued in _group_by_ca(recorded, ca_files).items():
+        for ca in certificate_states.read_cas(vault, issued):
+            findings += _evaluate(ca, ca_files.get(ca_id), ca["name"] in used)
+    return findings
+
+
+def _group_by_ca(
+    recorded: Mapping[str, observed_keys.ObservedKeys], ca_ids: Collection[str]
+) -> dict[str, dict[str, observed_keys.ObservedKeys]]:
+    """Return the recorded keys of each of these CAs, and under "" those of all other CAs."""
+    groups: dict[str, dict[str, observed_keys.ObservedKeys]] = {}
+    for host, entries in recorded.items():
+        for location, entry in entries.items():
+            if entry.certificate:
+                ca_id = entry.certificate.ca_id if entry.certificate.ca_id in ca_ids else ""
+                keys_by_host = groups.setdefault(ca_id, {})
+                keys_by_host.setdefault(host, {})[location] = entry
+    return groups
+
+
+def _evaluate(ca: CaRow, in_files: CaDates | None, is_used: bool) -> Iterator[Finding]:
+    """Yield a finding if a CA's CRL is expired or overdue."""
+    # A PKI engine renews its CRL without a run, so the recorded dates prove nothing.
+    if ca["mount"] or not ca["crl_expires"]:
+        return
+    is_seen = False
+    # An older CRL in the files is a leftover: the CA now keeps its records elsewhere.
+    if in_files and times.parse(in_files["next_update"]) >= times.parse(ca["crl_expires"]):
+        is_seen = True
+        ca = _update_row(ca, in_files)
+
+    name = escape_controls(ca["name"])
+    end = ca["crl_expires"] or ""
+    if ca["crl_state"] == "expired" and is_seen:
+        finding = Finding(finding_kinds.CRL_EXPIRED, location=name, detail=f"its CRL expired on {end}", subject=end)
+    elif ca["crl_state"] == "expired":
+        detail = f"the last CRL that the vault knows of expired on {end}. The audit cannot read the CA's present one"
+        finding = Finding(
+            finding_kinds.CRL_EXPIRED, location=name, detail=detail, subject=end, severity=_UNSEEN_SEVERITY
+        )
+    elif ca["crl_state"] == "overdue" or _is_ceremony_overdue(ca):
+        finding = Finding(finding_kinds.CRL_EXPIRING, location=name, detail=f"its CRL expires on {end}", subject=end)
+    else:
+        return
+    # Every CA signs a CRL, even if nothing reads it.
+    yield finding if is_used or ca["needed_from"] else replace(finding, severity="info")
+
+
+def _update_row(ca: CaRow, in_files: CaDates) -> CaRow:
+    """Return a CA's row with the CRL in its files, in place of the recorded one."""
+    start = times.parse(in_files["this_update"])
+    end = times.parse(in_files["next_update"])
+    is_overdue = due_dates.compute_overdue_time(start, end, due_dates.DEFAULT_AHEAD) <= times.now()
+    updated = ca.copy()
+    updated["crl_expires"] = in_files["next_update"]
+    if end <= times.now():
+        updated["crl_state"] = "expired"
+    elif is_overdue and not ca["needed_from"]:  # an offline CA has its own notice
+        updated["crl_state"] = "overdue"
+    else:
+        updated["crl_state"] = "valid"
+    return updated
+
+
+def _is_ceremony_overdue(ca: CaRow) -> bool:
+    """Return whether an offline CA is needed, and its CRL is about to expire."""
+    if not ca["needed_from"] or not ca["crl_expires"]:
+        return False
+    return max(times.parse(ca["needed_from"]), times.parse(ca["crl_expires"]) - _OFFLINE_CRL_NOTICE) <= times.now()
+
+
+def _find_crl_issuers(keys: Sequence[ObservedKey], recorded: Mapping[str, observed_keys.ObservedKeys]) -> set[str]:
+    """Return the names of the CAs whose CRLs are known to be used. A ``crl_file`` may have that of any CA."""
+    has_members = any(key.declared.options.get("crl_file") for key in keys)
+    digests = {canonical.hash_bytes(found.der) for key in keys for found in key.certificates if _names_crl(found.der)}
+    certificates = [entry.certificate for entries in recorded.values() for entry in entries.values()]
+    return {found.issuer for found in certificates if found and (has_members or found.digest in digests)}
+
+
+def _names_crl(der: bytes) -> bool:
+    try:
+        return _CRL_DISTRIBUTION_POINTS in (certificate_parts.read(der, tolerant=True).extensions or {})
+    except FormatError:  # a CSR, or a certificate that no client can use
+        return False
