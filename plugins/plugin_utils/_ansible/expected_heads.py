@@ -6,11 +6,14 @@
 
 A head does not name its vault. With several vaults, the heads that all hosts inherit belong to the vault of the group
 ``all``, or to any vault that has one of them. A deposit has its own log, so none applies to it.
+
+A variable may read a file that only an auditor's machine has. A controller with heads from an earlier run can do
+without it. Any other would have no evidence of a rollback, so for it the variable's failure is an error.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
@@ -18,36 +21,60 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_vaults import HostVaults
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _EXPECTED = "keyops_expected_heads"
 _KNOWN_LOST = "keyops_known_lost_heads"
 #: The name of an event has twelve digits.
 _MAX_DIGITS = 12
+#: Warns of a variable that cannot be evaluated, or raises its error.
+_Excuse = Callable[[OptionError], None]
 
 
-def read(templar: Any, variables: Mapping[str, Any], vault_options: Mapping[str, object], vault: Vault) -> list[Head]:
+def watch(
+    templar: Any,
+    variables: Mapping[str, Any],
+    vault_options: Mapping[str, object],
+    vault: Vault,
+    warn: Callable[[str], None],
+) -> None:
+    """Let the task's checks for a rollback read the expected heads."""
+    first_contact_topic = f"first contact {vault.address}"
+
+    def excuse(error: OptionError) -> None:
+        if not known_heads.was_known(vault) or run_notes.read(first_contact_topic):
+            raise error
+        warn(f"{error}. This run checks for a rollback without it, with the heads that this controller remembers")
+
+    vault.evidence.announce_first_contact = lambda: run_notes.add(first_contact_topic, "no head was remembered")
+    vault.evidence.read_expected = lambda: _read(templar, variables, vault_options, vault, excuse)
+
+
+def _read(
+    templar: Any, variables: Mapping[str, Any], vault_options: Mapping[str, object], vault: Vault, excuse: _Excuse
+) -> list[Head]:
     """Return the heads that the task's variables, or those of a host of the vault, expect in it.
 
     Raises:
         OptionError: A variable is invalid.
     """
     scope = VariableScope(templar, variables)
-    heads = _read_heads(scope)
-    known_lost = _read_known_lost(scope)
+    heads = _read_heads(scope, excuse)
+    known_lost = _read_known_lost(scope, excuse)
     if "hostvars" in variables:
         vaults = HostVaults(templar, variables, vault_options)
         member = vaults.find_member()
         if member:
             member_scope = VariableScope(templar, read_host_variables(member, variables))
-            heads |= _read_heads(member_scope)
-            known_lost |= _read_known_lost(member_scope)
+            heads |= _read_heads(member_scope, excuse)
+            known_lost |= _read_known_lost(member_scope, excuse)
         if heads and not vaults.is_default():
-            inherited = _read_heads(VariableScope(templar, read_host_variables("localhost", variables)))
+            inherited = _read_heads(VariableScope(templar, read_host_variables("localhost", variables)), excuse)
             if len(event_log.find_missing_heads(vault, inherited)) == len(inherited):
                 heads -= inherited
 
@@ -60,10 +87,25 @@ def _is_deposit(vault: Vault) -> bool:
     return vault.address.startswith("sqlite ") and bool(vault.exists([paths.MANIFEST]))
 
 
-def _read_heads(scope: VariableScope) -> set[Head]:
+def _read_heads(scope: VariableScope, excuse: _Excuse) -> set[Head]:
     """Return the heads in one host's variable, without that of an empty log."""
-    heads = map(_parse_head, scope.read_items(_EXPECTED, ("number", "digest")))
+    try:
+        items = scope.read_items(_EXPECTED, ("number", "digest"))
+    except OptionError as error:
+        if _can_evaluate(scope):  # its value is wrong on every machine
+            raise
+        excuse(error)
+        return set()
+    heads = map(_parse_head, items)
     return {head for head in heads if head.number}
+
+
+def _can_evaluate(scope: VariableScope) -> bool:
+    try:
+        scope.evaluate_fully(scope.read_list(_EXPECTED), _EXPECTED)
+    except OptionError:
+        return False
+    return True
 
 
 def _parse_head(item: Mapping[str, object]) -> Head:
@@ -79,8 +121,12 @@ def _parse_head(item: Mapping[str, object]) -> Head:
         ) from error
 
 
-def _read_known_lost(scope: VariableScope) -> set[str]:
-    digests = scope.read_list(_KNOWN_LOST)
+def _read_known_lost(scope: VariableScope, excuse: _Excuse) -> set[str]:
+    try:
+        digests = scope.read_list(_KNOWN_LOST)
+    except OptionError as error:
+        excuse(error)
+        return set()
     if isinstance(digests, list):
         return set(map(str, digests))
     return set(str(digests).split(","))  # as Ansible reads a text for a list option

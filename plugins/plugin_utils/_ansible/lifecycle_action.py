@@ -476,7 +476,7 @@ class LifecycleAction(ModuleRunner):
             open_vaults.callback(vault.close)
             self._vaults = [*self._vaults, vault]
         if isinstance(vault, Vault) and options and not vault.address.startswith("request_file "):
-            vault.evidence.read_expected = partial(expected_heads.read, self._templar, self._variables, options, vault)
+            expected_heads.watch(self._templar, self._variables, options, vault, self._warn)
             open_vaults.callback(run_heads.note, vault)
         return vault
 

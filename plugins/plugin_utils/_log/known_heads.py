@@ -64,6 +64,7 @@ def remember(vault: Vault, head: Head, binds_copies: bool = False) -> None:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         if not _list_head_files(directory, [_ALL_COPIES_SCOPE, _hash_vault_address(vault)]):
             vault.evidence.is_first_contact = True
+            vault.evidence.announce_first_contact()
         head_file = directory / f"{scope}-{head.number}-{head.digest}"
         head_file.touch(mode=0o600)
         if binds_copies:

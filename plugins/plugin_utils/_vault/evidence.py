@@ -22,6 +22,7 @@ class RollbackEvidence:
         read_expected: Returns the heads that the operator expects in this vault, or raises OptionError.
         read_receipted: Returns the heads in those receipts of the task's host whose archives the vault lacks.
         is_first_contact: The controller remembered no head of this vault until this task stored one.
+        announce_first_contact: Reports that to the run's other tasks, before they can find the stored head.
         last_seen: The last head that this task has written or checked, which is evidence for later jobs.
         vanished_event: The number of an event that the log has lost during this run, or 0.
     """
@@ -29,5 +30,6 @@ class RollbackEvidence:
     read_expected: Callable[[], Sequence[Head]] = tuple
     read_receipted: Callable[[], Sequence[Head]] = tuple
     is_first_contact: bool = False
+    announce_first_contact: Callable[[], None] = lambda: None
     last_seen: Head | None = None
     vanished_event: int = 0

@@ -7,31 +7,36 @@
 import os
 import shutil
 import tempfile
+from contextlib import closing
 from unittest import mock
 
 import pytest
 from simulation.player import playbooks
 from simulation.player.runs import Run
+from simulation.player.templating import Template, Variables, _LookupTemplar
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import expected_heads, run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 pytestmark = pytest.mark.system
 
 
 class Jobs:
-    """Runs each playbook with an empty state directory, as a CI job does."""
+    """Runs each playbook with an empty state directory, as a CI job does, unless ``kept_state`` names one."""
 
     def __init__(self, world):
         self.world = world
         self.host_variables = {}
+        self.kept_state = None
 
     def play(self, playbook, **variables):
         site = self.world.build_site()
         for name, own in self.host_variables.items():
             site.hosts[name].update(own)
-        state = tempfile.mkdtemp(dir=self.world.directory)
+        state = self.kept_state or tempfile.mkdtemp(dir=self.world.directory)
         with mock.patch.dict(os.environ, {**self.world.build_environment(), "XDG_STATE_HOME": state}):
             return playbooks.play(site, Run(playbook, variables))
 
@@ -80,6 +85,50 @@ def test_expected_heads_stop_playbooks_until_that_rollback_is_accepted(jobs):
     jobs.succeed("merge", keyops_accept_rollback="disk failure", **expected)
     assert "remembers no head" not in jobs.succeed("status", **expected).screen
     assert "was rolled back" in jobs.play("status", keyops_expected_heads=[jobs.lose_events(1)]).message
+
+
+def test_only_a_controller_with_earlier_heads_does_without_heads_that_it_cannot_evaluate(jobs):
+    host = jobs.world.add_host("www")
+    item = host.items["www"]
+    jobs.kept_state = tempfile.mkdtemp(dir=jobs.world.directory)
+    jobs.succeed("provision")
+    jobs.back_up()
+    unreadable = {"keyops_expected_heads": Template("{{ heads_of_the_auditor }}")}
+    assert "checks for a rollback without it" in jobs.succeed("status", **unreadable).screen
+    assert "must be a list" in jobs.play("status", keyops_expected_heads="a text").message
+
+    kept_state = jobs.kept_state
+    jobs.kept_state = None
+    retirement = {"keyops_host": host.name, "keyops_reason": "a test", **unreadable}
+    assert "heads_of_the_auditor" in jobs.play("status", **unreadable).message
+    assert "heads_of_the_auditor" in jobs.play("retire_host", **retirement).message
+    assert os.path.exists(item["key"])
+
+    jobs.kept_state = kept_state
+    jobs.succeed("retire_host", **retirement)
+    assert not os.path.exists(item["key"])
+    jobs.restore()
+    assert "was rolled back" in jobs.play("status", **unreadable).message
+
+
+def test_head_from_an_earlier_task_of_the_run_does_not_replace_the_expected_heads(jobs):
+    jobs.world.add_host("www")
+    jobs.succeed("provision")
+    variables = {"keyops_expected_heads": Template("{{ heads_of_the_auditor }}")}
+    templar = _LookupTemplar(Variables(variables))
+    with (
+        mock.patch.dict(os.environ, XDG_STATE_HOME=tempfile.mkdtemp(dir=jobs.world.directory)),
+        closing(run_logins.RunMemory()) as memory,
+        mock.patch.object(run_logins, "_run", memory),
+        jobs.open_vault() as first_task,
+        jobs.open_vault() as second_task,
+    ):
+        for vault in (first_task, second_task):
+            expected_heads.watch(templar, variables, {}, vault, pytest.fail)
+        head = event_log.append(first_task, action="audit", outcome="success", actor="test", host="localhost")
+        known_heads.remember(first_task, head)
+        with pytest.raises(OptionError, match="heads_of_the_auditor"):
+            known_heads.require_current(second_task)
 
 
 def test_another_vault_expects_only_its_own_heads(jobs):

@@ -140,7 +140,7 @@ class _LookupTemplar:
         return isinstance(value, Template)
 
     def template(self, members: dict) -> object:
-        return self._variables.evaluate(_TemplatedDict(members))
+        return self._variables.template(members)
 
 
 class _TemplatedDict(dict):
