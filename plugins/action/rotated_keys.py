@@ -31,7 +31,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration impo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, unknown_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_peers, rotation_services
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    rotation_peers,
+    rotation_results,
+    rotation_services,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rotated_keys
 
@@ -74,13 +78,14 @@ class ActionModule(LifecycleAction):
             rotation_peers.announce(str(self._variables.get("inventory_hostname")), result)
         if self._user_options.get("previous") is None:
             return result
-        return rotation_services.advance(
+        result = rotation_services.advance(
             result,
             self._user_options,
             self._declared,
             rotate=lambda options: self.run_action("keyops.lifecycle.rotated_keys", options, self._variables),
             serve=lambda options: self.run_action("keyops.lifecycle.key_services", options, self._variables),
         )
+        return rotation_results.cover_earlier_tasks(result, self._user_options["previous"])
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         self._require_pipelining()

@@ -125,6 +125,8 @@ class Progress:
         dependants: By reference, the keys whose issuer is a CA on a host.
         ca_level: The present pass over those keys (ca_passes.py); 0 until their CAs have been asked.
         reopened: The keys with which this task starts such a pass.
+        has_changed: Whether a task of the run has changed anything. The role registers only the last result.
+        instructions: What the operator must do for each successor that the run has left waiting.
     """
 
     is_first: bool = True
@@ -152,6 +154,8 @@ class Progress:
     dependants: dict[str, Dependant] = field(default_factory=dict)
     ca_level: int = 0
     reopened: list[str] = field(default_factory=list)
+    has_changed: bool = False
+    instructions: list[str] = field(default_factory=list)
     requests: Requests = field(default_factory=Requests)
 
     def of(self, key: str) -> KeyProgress:

@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
@@ -76,7 +78,7 @@ def _settle_waiting(state: RotationState, key: PlannedKey) -> None:
         instruction = escape_controls(
             f"{state.host.name}: the successor of {key.key} waits: {row['problem']}. {remedy}"
         )
-        state.instructions.append(instruction)
+        state.progress.instructions.append(instruction)
         state.host.show(instruction)
 
 
@@ -144,6 +146,16 @@ def build_changes(state: RotationState) -> TaskResult:
     return {"changed": state.changed, "diff": state.diff, "warnings": list(dict.fromkeys(warnings))}
 
 
+def cover_earlier_tasks(result: TaskResult, previous: object) -> TaskResult:
+    """Return a result that is changed if any task of the run was. ``previous`` is that option, unvalidated."""
+    earlier = previous.get("progress") if isinstance(previous, Mapping) else None
+    had_changed = isinstance(earlier, Mapping) and bool(earlier.get("has_changed"))
+    covering = {**result, "changed": had_changed or bool(result.get("changed"))}
+    if "progress" in result:
+        covering["progress"] = {**result["progress"], "has_changed": covering["changed"]}
+    return covering
+
+
 def _list_expiry_times(progress: Progress) -> dict[str, str | None]:
     """Return when the keys' certificates expire. A new one counts only once no service can still have the old one."""
     expiry_times = {row["key"]: row["not_after"] for row in progress.results}
@@ -184,8 +196,8 @@ def build_result(state: RotationState) -> TaskResult:
         result["recorded"] = progress.recorded
     if progress.disks:
         result["disks"] = progress.disks
-    if state.instructions:
-        result["instructions"] = state.instructions
+    if progress.instructions:
+        result["instructions"] = progress.instructions
     errors = progress.list_errors()
     needs_role = progress.requests.resumes or bool(progress.requests.served)
     if needs_role and state.params["previous"] is None:

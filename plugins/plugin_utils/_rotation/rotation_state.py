@@ -59,7 +59,6 @@ class RotationState:
             or a declared key has taken over its certificate file.
         discarded, prepared, switched: The keys for which this task has taken that step, which it does not repeat.
         partners: By key reference, the other hosts of a shared key that this task may switch.
-        instructions: What the operator must do for each successor that this task has left waiting.
     """
 
     params: Options = field(repr=False)
@@ -85,7 +84,6 @@ class RotationState:
     changed: bool = False
     diff: list[Diff] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
-    instructions: list[str] = field(default_factory=list)
 
     def list_open(self, keys: Iterable[str] | None = None) -> list[str]:
         """Return those of the keys, by default of all, that the run has not stopped."""
@@ -267,8 +265,7 @@ class RotationState:
         progress.outcome = outcome
         progress.is_replaced = True
         progress.is_served = False
-        if self.host.check_mode:
-            self.changed = True
+        self.changed = True  # also if the role's tasks have installed the certificate
 
     def predict_rotation(self, key: str) -> None:
         """Record in check mode that a key's successor would be prepared, and whether it would then have to wait."""

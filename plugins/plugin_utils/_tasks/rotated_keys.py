@@ -56,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+    absent_tokens,
     ca_passes,
     crl_hosts,
     kept_predecessors,
@@ -160,6 +161,7 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
     _repeat_if_overtaken(state, lambda _is_repeated: rotation_survey.survey(state, peers))  # 1
     if state.progress.is_first:
         offline_cas.skip_absent_keys(state, task.is_offline)
+        absent_tokens.skip_current_keys(state)
         _record_findings(task, state)
     ca_passes.update_findings(state)
     state.accept_plans(state.planned)

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import datetime
 import json
 import shutil
 from contextlib import closing
@@ -20,7 +21,7 @@ from stores.observed_stores import ID_DIGITS, Tokens
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.rotation import TokenRotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
@@ -260,6 +261,32 @@ def test_a_key_on_an_absent_token_is_not_searched_rather_than_lost(host):
     host.generate(host.declare())
     host.unmount()
     assert host.audit(host.declare()) == {"KL027": "high"}
+
+
+@pytest.mark.system
+def test_absent_card_fails_a_rotation_only_if_its_key_is_selected(host):
+    item = host.declare("sign", "signature")
+    (key_id,) = host.generate(item)
+    host.unmount()
+    result = host.run("rotated_keys", keys=[item])
+    assert not result.get("failed") and not result["changed"]
+    assert any("is skipped" in warning and "insert the card" in warning for warning in result["warnings"])
+    for selection in ({"key_ids": [key_id]}, {"only": [item["key"]]}, {"before": "2020-01-01T00:00:00Z"}):
+        assert host.run("rotated_keys", keys=[item], **selection)["failed"], selection
+
+
+@pytest.mark.system
+def test_absent_card_fails_a_rotation_once_its_certificate_is_due(host, monkeypatch):
+    item = host.bench.declare_certified(**host.declare("login", "authentication"))
+    del item["request"]["extended_key_usage"]
+    options = {"keys": [item], "issuer": {"authority": {**host.bench.issuer["authority"], "days": 90}}}
+    host.bench.succeed("provisioned_keys", **options, **host.bench.archiving)
+    host.unmount()
+    assert not host.run("rotated_keys", **options).get("failed")
+
+    later = times.now() + datetime.timedelta(days=70)
+    monkeypatch.setattr(times, "now", lambda: later)
+    assert host.run("rotated_keys", **options)["error_class"] == "TokenMissing"
 
 
 @pytest.mark.system

@@ -1,0 +1,91 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Let a rotation do without an absent token, such as a card that is unplugged at night.
+
+The vault's last facts about a key stand in for its inspection. The absence stays a failure if they show work for the
+run, or cannot show that the key's certificate is current. It also does for a CA, whose CRL may be due
+(offline_cas.py), and for a shared HSM, whose other hosts wait for this one.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMissing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_reasons
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
+    HostFacts,
+    InstalledCertificate,
+    KeyOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, holdings, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import ObservedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+def skip_current_keys(state: RotationState) -> None:
+    """Turn the failure of each key that is on an absent token, and has nothing to renew, into a warning."""
+    if state.params["only"] or state.criteria.before:
+        return
+    for key, item in state.items.rotated.items():
+        progress = state.progress.of(key)
+        if progress.error is None or progress.error["class"] != TokenMissing.__name__:
+            continue
+        if item["usage"] == "certificate_signing" or item["shared_hsm"] or _may_be_due(state, key):
+            continue
+        warning = f"{state.host.name}: a key without a known reason for renewal is skipped: {progress.error['message']}"
+        state.warnings.append(escape_controls(warning))
+        progress.error = None
+        state.progress.outdated = [other for other in state.progress.outdated if other != key]
+
+
+def _may_be_due(state: RotationState, key: str) -> bool:
+    """Return whether the run might have work for a key that it cannot inspect."""
+    vault = state.host.vault
+    has_certificate = bool(state.items.rotated[key]["certificate"])
+    if vault is None:
+        return has_certificate or bool(state.criteria.key_ids)
+
+    recorded = observed_keys.read_all(vault, [state.host.name])[state.host.name]
+    observed_keys.respell(recorded, [key])
+    observed = recorded.get(key, ObservedKey())
+    if observed.is_pending or observed.is_rolled_back or observed.has_former_ca:
+        return True
+    if has_certificate and _may_need_certificate(state, vault, observed):
+        return True
+
+    token_keys = holdings.find_token_keys(vault, state.host.name).current
+    stored = spellings.match([key], token_keys).get(key)
+    if stored:
+        return _needs_replacement(state, vault, key, token_keys[stored])
+    if observed.certificate:
+        return _needs_replacement(state, vault, key, observed.certificate.key_id)
+    return bool(state.criteria.key_ids)
+
+
+def _may_need_certificate(state: RotationState, vault: Vault, observed: ObservedKey) -> bool:
+    """Return whether the certificate with which a run last saw a key is unknown, revoked or due."""
+    certificate = observed.certificate
+    if certificate is None or certificate_standing.find_revoked(vault, [certificate]):
+        return True
+    installed = InstalledCertificate(
+        not_before=times.parse(certificate.not_before),
+        not_after=times.parse(certificate.not_after),
+        chain_not_after=times.parse(certificate.chain_not_after) if certificate.chain_not_after else None,
+    )
+    return any(due_reasons.find_certificate_reasons(KeyOptions(key=""), installed, state.criteria))
+
+
+def _needs_replacement(state: RotationState, vault: Vault, key: str, key_id: str) -> bool:
+    """Return whether a key is banned, named, or at the end of its usage period."""
+    if standing.find_banned(vault, [key_id]):
+        return True
+    facts = HostFacts(key_id=key_id, usage=state.items.rotated[key]["usage"])
+    generated = key_records.read_first_time(vault, key_id)
+    return any(due_reasons.find_key_reasons(KeyOptions(key=key), facts, generated, state.criteria))
