@@ -75,6 +75,8 @@ class ChainSources(TypedDict):
 
 class _OptionalRequest(TypedDict, total=False):
     chain_sources: ChainSources
+    #: The locations at which the inventory declares keys for the host. Only the role knows them.
+    declared: list[str]
     #: Report the attributes of the key files, so that the controller can compare them with a policy.
     describe_files: bool
     #: By the ID of an age identity, the IDs of those that it has succeeded on any host.

@@ -42,6 +42,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_f
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
+    expected_locations,
     in_memory_recovery,
     recovered_certificates,
 )
@@ -179,7 +180,7 @@ def _recover(
     if not task.check_mode:
         expected = [target for target in to_write if target.key_id not in relay["disk_key_ids"]]
         receipts = [_build_receipt(recovered[target.key_id], relay["head"]) for target in expected]
-        _write_receipts(state_dir, receipts, [_get_location(target.options) for target in expected])  # 5
+        _write_receipts(task, state_dir, receipts, [_get_location(target.options) for target in expected])  # 5
         if new_directory:
             safe_files.create_private_directory(new_directory)
         warnings = _install(to_write, recovered, certificates, relay)
@@ -264,11 +265,12 @@ def _store_certificate(target: _KeyTarget, plan: recovered_certificates.Certific
     return target.store.install_certificate(target.key_id, WantedCertificate(ders[0], is_required), warnings)
 
 
-def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list[str]) -> None:
+def _write_receipts(
+    task: HostTask[protocol.Options], state_dir: str, receipts: list[Receipt], key_locations: list[str]
+) -> None:
     """Write the files (receipts) in which the host notes that each recovered key is archived, and its path or URI.
 
-    An existing receipt keeps its path or URI, so a key that is recovered to a second location is still expected at its
-    first.
+    An existing receipt keeps its path or URI, unless the key has moved. A move never hides the loss of another key.
     """
     earlier_locations = {}
     if receipts:
@@ -277,9 +279,20 @@ def _write_receipts(state_dir: str, receipts: list[Receipt], key_locations: list
 
     located_receipts = []
     for receipt, key_location in zip(receipts, key_locations):
-        location = earlier_locations.get(receipt.key_id) or _receipts.normalize_location(key_location)
+        location = _receipts.normalize_location(key_location)
+        earlier = earlier_locations.get(receipt.key_id)
+        if earlier and (location in earlier_locations.values() or not _has_moved(task, earlier, location)):
+            location = earlier
         located_receipts.append(replace(receipt, place=location))
     _receipts.write_receipts(state_dir, located_receipts)
+
+
+def _has_moved(task: HostTask[protocol.Options], earlier: str, destination: str) -> bool:
+    """Return whether a recovered key belongs at its destination from now on. ``into`` only gets copies."""
+    declared = task.read_relay(protocol.RECOVER).get("declared", [])
+    if expected_locations.is_declared_move(earlier, destination, declared):
+        return True
+    return task.params["into"] is None and expected_locations.has_left(earlier, declared)
 
 
 def _decrypt_missing_keys(

@@ -13,12 +13,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import role_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, short_form
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
-#: Only the roles define it, so a module in the user's own task reads no variable.
-_KEYS = "__keyops_keys"
 _ISSUER = "keyops_issuer"
 
 
@@ -33,10 +32,10 @@ class ChainFiles:
 def find(templar: Any, variables: Mapping[str, object], host: str) -> ChainFiles:
     """Return the certificates of the host's issuers and of its keys. Raise OptionError if a variable is invalid."""
     files = ChainFiles()
-    if _KEYS not in variables:
+    if role_keys.VARIABLE not in variables:
         return files
     scope = VariableScope(templar, variables)
-    items = declarations.read_leniently(scope.read(_KEYS))
+    items = declarations.read_leniently(scope.read(role_keys.VARIABLE))
 
     for issuer in [scope.read(_ISSUER), *(item.choose_issuer(None) for item in items)]:
         ca = _read_ca(scope, issuer)

@@ -355,6 +355,7 @@ class LifecycleAction(ModuleRunner):
             is_offline_host=issuers.is_offline_host,
             read_disk_credential=lambda device: DiskVariable(self._templar, self._variables).read_credential(device),
             find_chain_files=partial(self._find_chain_files, host),
+            list_declared_locations=self._list_declared_locations,
             transport=self._transport,
             show=self._show,
             warn=self._warn,
@@ -374,6 +375,12 @@ class LifecycleAction(ModuleRunner):
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import chain_files
 
         return chain_files.find(self._templar, self._variables, host)
+
+    def _list_declared_locations(self) -> list[str]:
+        # Not at the top, for the same reason.
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import role_keys
+
+        return role_keys.list_locations(self._templar, self._variables)
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         """Run the module on the host, and return its reply after checking its digest for changes in transit.

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import COLLECT_REPLIES, offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
@@ -50,7 +51,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     vault_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities, presealing, short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+    age_identities,
+    presealing,
+    recovered_locations,
+    short_ids,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
@@ -92,6 +98,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         chain_warnings: list[str] = []
         if any(item["certificate"] for item in other_items):
             relay["chain_sources"] = _list_chain_sources(task, chain_warnings)
+        declared, declaration_warnings = _list_declared_locations(task)
+        if declared:
+            relay["declared"] = declared
         identities = [item for item in other_items if item["format"] == "age"]
         relay["predecessors"] = age_identities.find_predecessors(task.vault, task.host, identities)
         sealing, sealing_warnings = _plan_presealing(task, other_items, contents)
@@ -117,8 +126,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             f"key {key_id[:16]}... is banned as compromised: use it only to decrypt old data, then remove it"
         )
     warnings += disk_requests.list_doubts(task.vault, list(disk_keys.values()))
-    warnings += policy_warnings + chain_warnings + sealing_warnings
+    warnings += policy_warnings + chain_warnings + sealing_warnings + declaration_warnings
     if not task.check_mode:
+        recovered_locations.record_moves(task.vault, task.host, _locate_present(other_items, reply.results), declared)
         warnings += observed_keys.record_recovered(task.vault, task.host, _list_installed(other_items, reply))
         if event_keys and task.params["letters"] and _is_complete(task, request_id, reply.results):
             warnings += withdraw_letters(task, request_id)
@@ -137,6 +147,21 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not task.check_mode:
         next_steps = [disk_requests.describe_next_steps(disk_keys[item["key_id"]], item["key"]) for item in disk_items]
     return {**result, "next_steps": next_steps}
+
+
+def _list_declared_locations(task: ControllerTask[protocol.Options]) -> tuple[list[str], list[str]]:
+    """Return where the inventory declares the host's keys, and warnings: an invalid item blocks no recovery."""
+    try:
+        return task.list_declared_locations(), []
+    except KeyopsError as error:
+        return [], [f"a key at a new location may not be expected there until it is archived: {error}"]
+
+
+def _locate_present(items: Sequence[protocol.KeyItem], rows: Sequence[protocol.Row]) -> dict[str, str]:
+    """Return, by key ID, the location of each of these keys that the host has now."""
+    present_ids = {row.get("key_id") for row in rows if not row.get("refusal")}
+    present = [item for item in items if item["key_id"] in present_ids]
+    return {item["key_id"]: KeyLocation.of_item(item).locate_key(item["key_id"]) for item in present}
 
 
 def _plan_presealing(
