@@ -525,6 +525,16 @@ FIPS_MODE_BYPASSED = Kind(
         "PyPI's build for post-quantum keys, accept this finding."
     ),
 )
+INCIDENT_UNFINISHED = Kind(
+    id="KL058",
+    slug="incident-unfinished",
+    severity="medium",
+    title="Compromise, retirement or departure that is not finished",
+    remedy=(
+        "Repeat the playbook compromise or retire_host until it passes. Record a revocation at another CA with "
+        "keyops_revoked_by_hand."
+    ),
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))

@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_ki
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 
@@ -101,6 +102,7 @@ class ObservedVault:
         skipped: The host and location of each key that rotations skip, because its owner has left.
         replacements: The vault paths of the notes that record which keys a rotation replaced (key_notes.py).
         disk_keys_in_use: The IDs of the disk keys that a volume depends on.
+        open_steps: What incidents still lack; None if that was not read.
     """
 
     records: dict[str, tuple[Record, ...]] = field(default_factory=dict)
@@ -125,6 +127,7 @@ class ObservedVault:
     skipped: frozenset[tuple[str, str]] = frozenset()
     replacements: frozenset[str] = frozenset()
     disk_keys_in_use: frozenset[str] = frozenset()
+    open_steps: tuple[OpenStep, ...] | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,8 +21,6 @@ from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import Certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     departures,
     key_notes,
@@ -31,6 +29,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     signing_register,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import Ownership
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import (
+    Certificate,
+    parse_unexpired,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -156,7 +158,7 @@ def select(known: KnownKeys, items: Sequence[OwnedItem], owner: str) -> OwnerKey
         if owner in item.people:
             selected.key_ids.update(_list_unowned_keys(known, item))
 
-    for certificate in revocations.parse_unexpired(known.certificates):  # 4
+    for certificate in parse_unexpired(known.certificates):  # 4
         names = certified_names.read_certificate(certificate.der)
         ownership = known.latest.get(certificate.key_id)
         people = names.list_people(ownership.owner if ownership else "")

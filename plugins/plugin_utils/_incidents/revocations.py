@@ -10,35 +10,19 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificate_standing,
+    unexpired_certificates,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-
-
-@dataclass(frozen=True)
-class Certificate:
-    """An unexpired certificate; ``description`` describes it as private_key_info does."""
-
-    digest: str
-    key_id: str
-    der: bytes = field(repr=False)
-    description: CertificateDescription = field(repr=False)
-
-    @property
-    def summary(self) -> str:
-        """A line with the serial number, issuer and subject, by which the CA can find the certificate."""
-        issued = f"serial {self.description['serial']} of {self.description['issuer']}"
-        return f"{issued}, for {self.description['subject']} (SHA-256 {self.digest[:16]}...)"
 
 
 @dataclass
@@ -109,30 +93,7 @@ def read_certificates(
 
     ``survey`` holds the archive records, which were already read.
     """
-    known = [*key_notes.read_certificates(vault, key_ids), *additional]
-    candidates = {certificate.der for certificate in known}
-    for key_id in key_ids:
-        if key_id in survey.keys:
-            for record in survey.keys[key_id].key.revisions:
-                candidates.update(record.certificates)
-    return [certificate for certificate in parse_unexpired(candidates) if certificate.key_id in key_ids]
-
-
-def parse_unexpired(candidates: Iterable[bytes]) -> list[Certificate]:
-    """Return those of the DER certificates that are well-formed and have not expired."""
-    certificates = []
-    now = times.format_time(times.now())
-    for der in sorted(candidates):
-        try:
-            facts = certificate_reading.read_tolerantly(der, "")
-            description = describe.describe_certificate(facts)
-        except FormatError:
-            continue  # no client would accept it either
-        not_after = description["not_after"]
-        has_expired = not_after and not_after < now
-        if not has_expired:
-            certificates.append(Certificate(canonical.hash_bytes(der), facts.key_id, der, description))
-    return certificates
+    return unexpired_certificates.read(vault, survey.archives, key_ids, additional)
 
 
 def group_by_status(

@@ -168,6 +168,16 @@ def read_hosts(vault: Vault, hosts: Iterable[str]) -> dict[str, HostState]:
     return {host: _compute_current_state(reports) for host, reports in reports_by_host.items()}
 
 
+def list_out_of_service(vault: Vault) -> dict[str, HostState]:
+    """Return the state of every host that is compromised or retired, and has an intact report with its name."""
+    names = set()
+    for _path, content in paging.read_each(vault, paging.walk_paths(vault, paths.HOST_STATES), _PAGE_SIZE):
+        name, _state = host_states.parse_report(content)
+        names.add(name)
+    states = read_hosts(vault, sorted(names - {""}))
+    return {host: state for host, state in states.items() if state.is_out_of_service}
+
+
 def read_host(vault: Vault, host: str) -> HostState:
     """Return whether a host is reported as compromised, retired or rebuilt."""
     return read_hosts(vault, [host])[host]

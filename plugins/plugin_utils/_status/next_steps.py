@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import datetime
-import json
 import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
@@ -40,7 +39,9 @@ class _Step(NamedTuple):
     variables: tuple[str, ...] = ()
 
 
-def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting: Collection[str]) -> list[NextStepRow]:
+def list_steps(
+    status: Status, survey: Survey, inventory: Sequence[str], waiting: Collection[str], incidents: Sequence[NextStepRow]
+) -> list[NextStepRow]:
     """Return the actions that the operator of the key archive should take next, each with its text and any command.
 
     Upper-case values in the commands are placeholders.
@@ -50,6 +51,7 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
         inventory: The inventory sources, as ``-i`` takes them.
         waiting: The IDs of the keys for which former recovery agents' secret shares will be destroyed after a waiting
             period.
+        incidents: The steps that finish incidents. They come first, because an attacker may be using a key.
     """
     if status["stale"]:  # any other advice would rest on data that may be incomplete
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
@@ -57,7 +59,6 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
     steps = list(_recommend_for_keys(survey))
     steps += _recommend_for_volumes(status["disks"]["counts"])
     steps += _recommend_for_alarms(status)
-    steps += _recommend_for_departures(status)
     steps += _recommend_for_offline_cas(status)
     steps += _recommend_for_certificates(status["certificates"])
     steps += _recommend_for_former_quorums(status, survey, waiting)
@@ -69,7 +70,7 @@ def list_steps(status: Status, survey: Survey, inventory: Sequence[str], waiting
     if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
         steps.append(_Step("Test a complete recovery with the real agents.", "drill", ("keyops_host=HOST",)))
 
-    rows: list[NextStepRow] = []
+    rows = list(incidents)
     for step in dict.fromkeys(steps):  # without duplicates, in order
         command = None
         if step.playbook:
@@ -137,15 +138,6 @@ def _recommend_for_alarms(status: Status) -> Iterator[_Step]:
             "archive (docs/reference/retention.md)."
         )
         yield _Step(offer(text, "investigate"))
-
-
-def _recommend_for_departures(status: Status) -> Iterator[_Step]:
-    for owner in status["unfinished_departures"]:
-        if "{" in owner:  # Ansible would evaluate it, and any archiver can store a name
-            variable = "keyops_departed_owner=OWNER"
-        else:
-            variable = json.dumps({"keyops_departed_owner": owner})
-        yield _Step(f"Finish revoking the certificates of {owner}.", "compromise", (variable, "keyops_reason=REASON"))
 
 
 def _recommend_for_offline_cas(status: Status) -> Iterator[_Step]:

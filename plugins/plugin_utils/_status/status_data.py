@@ -25,7 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import lost_bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep, Task
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
@@ -33,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revisi
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     certificate_states,
     explanations,
+    incident_steps,
     key_differences,
     next_steps,
     unlisted_hosts,
@@ -63,6 +65,7 @@ def read_status(
     certificates: CertificateSummary | None = None,
     disks: VolumeSummary | None = None,
     differences: Sequence[Difference] | None = None,
+    open_steps: Sequence[OpenStep] | None = None,
 ) -> Status:
     """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
 
@@ -74,6 +77,7 @@ def read_status(
         certificates: The summary of the hosts' certificates, if the caller has already read it.
         disks: Likewise, that of their LUKS volumes.
         differences: The keys that the hosts lack, if the caller has inspected them.
+        open_steps: What incidents still lack, if the caller has already read it.
     """
     activity = read_activity(vault, survey, events)
     roster = survey.roster
@@ -90,6 +94,8 @@ def read_status(
     alarm_reasons = read_alarms(vault, survey, events)
     if differences is None:
         differences = key_differences.find(vault, survey, events, hosts)
+    if open_steps is None:
+        open_steps = incident_steps.find(vault, survey, hosts)
 
     status: Status = {
         "format": FORMAT,
@@ -100,7 +106,7 @@ def read_status(
         "certificates": certificates or certificate_states.read_report(vault, hosts, events).summary,
         "disks": disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
         "differences": key_differences.describe(vault, differences, survey, inventory),
-        "unfinished_departures": departures.list_unfinished(vault),
+        "unfinished_departures": [step.person for step in open_steps if step.task is Task.FINISH_DEPARTURE],
         "not_recoverable": _tally_keys(_pair_with_causes(unrecoverable, roster)),
         "written_off": _tally_keys((str(item.key.write_off), item) for item in archived if item.is_written_off),
         "alarms": _tally_keys((reason, survey.keys[key_id]) for key_id, reason in alarm_reasons.items()),
@@ -124,7 +130,8 @@ def read_status(
     waiting_key_ids: set[str] = set()
     for retirement in waiting:
         waiting_key_ids.update(retirement.key_ids)
-    status["next"] = next_steps.list_steps(status, survey, inventory, waiting_key_ids)
+    incidents = incident_steps.recommend(open_steps, hosts, inventory)
+    status["next"] = next_steps.list_steps(status, survey, inventory, waiting_key_ids, incidents)
     return status
 
 

@@ -36,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     disk_checks,
     finding_actions,
     gathered_facts,
+    incident_findings,
     location_findings,
     named_cas,
     offline_findings,
@@ -191,6 +192,7 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     disk_messages: list[str] = []
     if task.vault:
         stored = _inspect_vault(task, hosts, settings.cas)
+        stored = incident_findings.add(task.vault, stored, task.hosts, task.inventory)
         stored = location_findings.add_differences(task.vault, stored, hosts, task.is_offline, task.hosts)
         observed_vault = disk_checks.check_fleet(task.vault, hosts, stored)
         has_new_checks, disk_messages = disk_checks.store(
@@ -304,7 +306,13 @@ def _read_status(
         if has_responded:  # This audit may have frozen keys since the vault was read.
             survey = replace(read_survey(task.vault, groups, hosts), slot_notes=survey.slot_notes)
         status = status_data.read_status(
-            task.vault, survey, observed_vault.events, hosts, task.inventory, differences=observed_vault.differences
+            task.vault,
+            survey,
+            observed_vault.events,
+            hosts,
+            task.inventory,
+            differences=observed_vault.differences,
+            open_steps=observed_vault.open_steps,
         )
     except VaultForbidden:
         return None, ["agents' proofs, requests and deposits: this credential may not read them; use the auditor's"]

@@ -56,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
@@ -352,7 +353,7 @@ def _read_search(params: protocol.Options, host: str, state: standing.HostState)
 
 
 def _record_revocations(
-    task: ControllerTask[protocol.Options], certificates: Sequence[revocations.Certificate]
+    task: ControllerTask[protocol.Options], certificates: Sequence[Certificate]
 ) -> revocations.RevocationStatus:
     """Record the certificates that the task's options report as revoked, and return all by revocation status."""
     params = task.params

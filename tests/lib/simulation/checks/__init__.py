@@ -53,6 +53,7 @@ ALL = (
     certificate_status.check_audit_shows_what_is_unresolved,
     certificate_status.check_audit_names_missing_keys,
     incidents.check_compromise,
+    incidents.check_status_shows_unfinished_incidents,
     incidents.check_stolen_keys_stay_unused,
     incidents.check_revocations_last,
     incidents.check_retirement,

@@ -6,12 +6,17 @@
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Collection, Iterator
 
-from simulation import locations, pki
+from cryptography.hazmat.primitives import hashes
+
+from simulation import drill, locations, pki
 from simulation.checks import serving
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host
+from simulation.ledger import Key
 
 
 def check_compromise(step: Transition) -> Iterator[str]:
@@ -30,6 +35,54 @@ def check_compromise(step: Transition) -> Iterator[str]:
             elif key.certificates[serial].not_valid_after_utc > now:
                 require(serial in step.after.revoked, "4: not revoked", f"a certificate of {key.name} is still valid")
                 yield "4: a stolen key's certificate is revoked"
+
+
+def check_status_shows_unfinished_incidents(step: Transition) -> Iterator[str]:
+    """Require that the status asks for an incident's playbook while it has work left, and not once it has succeeded."""
+    if step.run.playbook not in ("compromise", "retire_host") or step.run.check_mode or step.is_mistyped:
+        return
+    if not step.world.vault_path.exists():
+        return
+    status = drill.read_status_file(step.world)
+    if status["stale"]:
+        return
+    subjects = set()
+    for row in status["next"]:
+        if f"keyops.lifecycle.{step.run.playbook} " in (row["command"] or ""):
+            subjects.update(re.split("[ ,=]", row["command"]))
+
+    variables = step.run.variables
+    host = variables.get("keyops_compromised_host")
+    if step.outcome.succeeded:
+        named = {*variables.get("keyops_compromised_keys", ()), host, *variables.get("keyops_host", "").split(",")}
+        require(subjects.isdisjoint(named - {""}), "4: never finished", f"the status still asks for {status['next']}")
+        yield "4: a finished incident leaves the status"
+    elif step.run.playbook == "compromise":
+        if host and step.after.vault.is_out_of_service(host) and not variables.get("keyops_rebuilt"):
+            is_shown = host in subjects or _is_retired(step, host)
+            require(is_shown, "4: unfinished", f"the status hides that {host} is compromised")
+            yield "4: the status shows a compromised host"
+        for key in step.ledger.keys.values():
+            if step.after.vault.has(f"freezes/ban/{key.key_id}") and _has_valid_certificate(step, key):
+                require(key.key_id in subjects, "4: unfinished", f"the status hides a valid certificate of {key.name}")
+                yield "4: the status shows a stolen key's valid certificate"
+
+
+def _is_retired(step: Transition, host: str) -> bool:
+    reports = [content for path, content in step.after.vault.objects.items() if path.startswith("freezes/host/")]
+    return any(report["host"] == host and report["state"] == "retired" for report in map(json.loads, reports))
+
+
+def _has_valid_certificate(step: Transition, key: Key) -> bool:
+    """Return whether a CA's certificate for a key is unexpired, and neither on the CRL nor noted as revoked."""
+    for serial in step.ledger.told.certificates.intersection(key.certificates) - step.after.ever_revoked:
+        certificate = key.certificates[serial]
+        digest = certificate.fingerprint(hashes.SHA256()).hex()
+        is_noted = any(path.endswith(digest) for path in step.after.vault.objects)
+        is_expired = certificate.not_valid_after_utc <= step.world.clock.now()
+        if not (is_noted or is_expired or pki.is_self_issued(certificate)):
+            return True
+    return False
 
 
 def check_stolen_keys_stay_unused(step: Transition) -> Iterator[str]:

@@ -84,11 +84,16 @@ def investigate(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Give up revoking the certificates of a CA whose key is lost. Nothing else that a person finds out is acted on."""
     if "keyops_revoked_by_hand" not in remedy["text"]:
         return
+    serials = []
     for key_id in failed.variables.get("keyops_compromised_keys", ()):
         key = simulation.ledger.keys[key_id]
-        serials = _list_irrevocable_serials(simulation, key) if key.is_stolen else []
-        if serials and key.name in simulation.unfinished:
-            simulation.unfinished[key.name] = Run("compromise", {**failed.variables, "keyops_revoked_by_hand": serials})
+        if key.is_stolen:
+            serials += _list_irrevocable_serials(simulation, key)
+    if not serials:
+        return
+    for subject, begun in simulation.unfinished.items():
+        if begun == failed:
+            simulation.unfinished[subject] = Run("compromise", {**failed.variables, "keyops_revoked_by_hand": serials})
 
 
 def _list_irrevocable_serials(simulation: Simulation, key: Key) -> list[str]:

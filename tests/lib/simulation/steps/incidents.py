@@ -152,6 +152,14 @@ def continue_procedure(simulation: Simulation, choices: Choices) -> None:
     simulation.run(choices.one("of", simulation.unfinished), Manner.choose(choices))
 
 
+@step("incidents", weight=1)
+def forget_theft(simulation: Simulation, choices: Choices) -> None:
+    """Stop repeating the playbook for a stolen key, so that only the status and the audit recall it."""
+    keys = [key for key in simulation.ledger.keys.values() if key.name in simulation.unfinished]
+    banned = [key for key in keys if simulation.state.vault.has(f"freezes/ban/{key.key_id}")]
+    del simulation.unfinished[choices.one("key", banned).name]
+
+
 def _begin(simulation: Simulation, subject: str, run: Run, manner: Manner) -> None:
     simulation.unfinished[subject] = run
     simulation.run(run, manner)
