@@ -16,7 +16,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DiskError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Slot, Volume, VolumeState
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -95,6 +95,11 @@ def inspect(device: str) -> Volume:
         return _describe_problem(device, "unreadable", str(explain_error(error, path)))
     except DiskError as error:
         return _describe_problem(device, "unreadable", str(error))
+
+
+def report(device: str) -> Volume:
+    """Return what ``inspect`` does, with the time on this host's clock."""
+    return {**inspect(device), "now": times.format_time(times.now())}
 
 
 def read_metadata(path: str) -> Metadata:

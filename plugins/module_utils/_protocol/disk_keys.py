@@ -63,7 +63,11 @@ class Slot(TypedDict):
     key_id: str  # of the disk key that a token names, headers.UNKNOWN_KEY, or empty
 
 
-class Volume(TypedDict):
+class _HostTime(TypedDict, total=False):
+    now: str  # the time on the host's clock; only in a report from which keys are replaced
+
+
+class Volume(_HostTime):
     """What a device's header shows without a secret. The members after ``problem`` are empty except for LUKS2."""
 
     device: str

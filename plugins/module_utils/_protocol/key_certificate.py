@@ -104,6 +104,8 @@ class InspectionRow(TypedDict):
     issued_error: ErrorRow | None
     #: Whether the directory of that file has yet to be created.
     lacks_issued_directory: bool
+    #: The time on the host's clock.
+    now: str
 
 
 class NewCertificate(TypedDict):

@@ -69,6 +69,8 @@ class PredecessorRow(TypedDict):
     key_id: str
     #: When a rotation on this host replaced it.
     replaced: str | None
+    #: The same moment on the controller's clock.
+    replaced_on_controller: str | None
     #: No evidence suggests that it has encrypted data.
     signs: bool
     #: Its usage or its certificate shows that it is a CA's.
@@ -101,6 +103,8 @@ class InspectionRow(CurrentCertificate):
     """The observed state of a key, its successor (``next``) and its predecessors (``old``)."""
 
     key: str
+    #: The time on the host's clock.
+    now: str
     state: str
     problem: str | None
     key_id: str | None
@@ -193,6 +197,8 @@ class SwitchRequest(OldKeyFacts):
     confirmed: dict[str, str]
     #: By key reference.
     verdicts: dict[str, CertificateVerdict]
+    #: The time on the controller's clock.
+    now: str
 
 
 class _SharedKeys(OldKeyFacts, total=False):

@@ -9,6 +9,7 @@ import os
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
     predecessors,
@@ -54,14 +55,15 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
     successor = rotation.successor
     switch = rotation.active_switch
     _warn_of_stray_successor(rotation, warnings)
-    replacement_times = replaced_keys.read(state_dir, rotation.location)
+    replacements = replaced_keys.read(state_dir, rotation.location)
+    replacement_times = [replacement.on_host for replacement in replacements.values()]
 
     key_id = None
     modified = None
     if current:
         key_id = current.facts.key_id
         # If the store does not know when the key was written, its activation is the best estimate.
-        modified = current.modified or max(replacement_times.values(), default=predecessors.UNKNOWN_TIME)
+        modified = current.modified or max(replacement_times, default=predecessors.UNKNOWN_TIME)
     next_key_id = successor.facts.key_id if successor else None
     next_receipt = _receipts.read_receipt(state_dir, next_key_id) if next_key_id else None
     unkept = current if current and not switch and not store.can_keep(rotation, current) else None
@@ -69,6 +71,7 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
     return {
         "archived": predecessors.read_sealed_key_digest(current.facts, state_dir) if current else None,
         "key": item["key"],
+        "now": times.format_time(times.now()),
         "next": rotation.successor_location,
         "state": rotation.state,
         "problem": rotation.problem,
@@ -91,7 +94,7 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
         "has_fixed_name": current is not None and store.has_fixed_name(rotation),
         "is_lost_at_switch": unkept is not None,
         "is_ca": unkept is not None and predecessors.inspect_removal(unkept, item, state_dir).is_ca,
-        "old": predecessors.build_rows(store, rotation, replacement_times, state_dir, warnings),
+        "old": predecessors.build_rows(store, rotation, replacements, state_dir, warnings),
     }
 
 

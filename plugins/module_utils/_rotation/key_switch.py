@@ -142,7 +142,8 @@ def _prepare_successor(store: RotatingStore, rotation: Rotation, current: Stored
 
 
 def _record_switch(store: RotatingStore, rotation: Rotation, pending: PendingSwitch, state_dir: str) -> None:
-    replaced_keys.add(state_dir, pending.key, pending.old_key_id, store.list_predecessor_ids(rotation))
+    present = store.list_predecessor_ids(rotation)
+    replaced_keys.add(state_dir, pending.key, pending.old_key_id, present, rotation.controller_time)
     rotation_files.write_pending_switch(state_dir, pending)
     if rotation.agreed_switch:
         rotation_files.remove_agreed_switch(state_dir, rotation.agreed_switch.key)

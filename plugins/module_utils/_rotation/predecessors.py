@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, PredecessorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.replaced_keys import Replacement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
@@ -29,13 +30,17 @@ UNKNOWN_TIME = "1970-01-01T00:00:00Z"
 
 
 def build_rows(
-    store: RotatingStore, rotation: Rotation, replacement_times: Mapping[str, str], state_dir: str, warnings: list[str]
+    store: RotatingStore,
+    rotation: Rotation,
+    replacements: Mapping[str, Replacement],
+    state_dir: str,
+    warnings: list[str],
 ) -> list[PredecessorRow]:
-    """Describe each predecessor. ``replacement_times`` has, by key ID, those that this host has recorded."""
+    """Describe each predecessor. ``replacements`` has, by key ID, those that this host has recorded."""
     needs_record = not KeyLocation.of_item(rotation.item).capabilities.holds_key_history
     rows = []
     for old in store.list_predecessors(rotation, warnings):
-        replaced = replacement_times.get(old.facts.key_id)
+        replaced = replacements.get(old.facts.key_id)
         sealed_key = read_sealed_key_digest(old.facts, state_dir)
         # An archived key may have encrypted data, so the evidence need not be searched for each of many.
         removal = None if sealed_key else inspect_removal(old, rotation.item, state_dir)
@@ -48,7 +53,8 @@ def build_rows(
         row = PredecessorRow(
             key=old.location,
             key_id=old.facts.key_id,
-            replaced=replaced,
+            replaced=replaced.on_host if replaced else None,
+            replaced_on_controller=replaced.on_controller if replaced else None,
             signs=removal is not None and removal.reason is None,
             is_ca=is_ca,
             # Tokens report every signing usage as "signature".

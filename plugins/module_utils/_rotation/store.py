@@ -67,6 +67,7 @@ class Rotation:
         problem: Why the successor cannot be activated yet.
         agreed_switch: The switch of a shared key for which this host has recorded that it is ready, or an unfinished
             one that only the store has recorded. The host takes it over once its new key is in use.
+        controller_time: The time on the controller's clock, in a call that switches keys.
         old_key_facts: What the controller knows about the keys that this call may destroy.
     """
 
@@ -76,6 +77,7 @@ class Rotation:
     pending_switch: PendingSwitch | None
     problem: str | None = None
     agreed_switch: PendingSwitch | None = None
+    controller_time: str | None = None
     old_key_facts: OldKeyFacts = field(default_factory=OldKeyFacts)
 
     def authorize_removal(

@@ -62,7 +62,8 @@ def read_certificate(
     except FormatError as error:
         raise OptionError(f"{option}: is not a readable certificate; export it as PEM, with a named curve") from error
     if now and now < get_validity_time(certificate, "not_valid_before"):
-        raise OptionError(f"{option}: is not valid yet; check this machine's clock, or wait")
+        remedy = offer("check this machine's clock, or wait", "correct_clock")
+        raise OptionError(f"{option}: is not valid yet; {remedy}")
     if now and now > get_validity_time(certificate, "not_valid_after"):
         remedy = "give the current certificate"
         if of_agent:

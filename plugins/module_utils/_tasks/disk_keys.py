@@ -41,7 +41,7 @@ _LOCK_TIMEOUT = 900.0
 def run(task: _Task) -> AnyFlowResult:
     """Run the step that the controller has requested."""
     if task.step == protocol.INSPECT.name:
-        return FlowResult(False, [], relay=[headers.inspect(item["device"]) for item in task.params["disks"]])
+        return FlowResult(False, [], relay=[headers.report(item["device"]) for item in task.params["disks"]])
     if task.step == protocol.SEAL.name:
         return FlowResult(False, [], relay=_seal(task))
 

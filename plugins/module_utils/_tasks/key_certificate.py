@@ -10,6 +10,7 @@ Step ``look``: only certificates and CSRs leave the host, whatever the paths poi
 Step ``write``: a file is replaced atomically, and only if it is unchanged since the inspection. Its old certificate is
 backed up first (installed_certificates.py). Refused certificates are stored, too (refused_certificates.py), and so are
 those that cannot be written (uninstalled_certificates.py). A token gets its copy first (stored_certificates.py).
+A certificate that is far from valid on this host's clock replaces none that is valid there (clocks.py).
 
 Step ``prove``: keys that cannot sign their CSRs answer a possession challenge (_keys/possession.py).
 
@@ -37,13 +38,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
     FileError,
     KeyopsError,
     KeyUnreadable,
     OptionError,
     TokenMissing,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
@@ -62,6 +64,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import SUCCESSOR_SUFFIX, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
 
 
 @dataclass(frozen=True)
@@ -242,6 +245,7 @@ def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.Inspection
             "target_error": None,
             "issued_error": None,
             "lacks_issued_directory": False,
+            "now": times.format_time(times.now()),
         }
 
 
@@ -278,6 +282,7 @@ def _read_item(item: protocol.KeyItem, state_dir: str) -> protocol.InspectionRow
         "target_error": _find_target_error(item, state_dir),
         "issued_error": _find_issued_error(issued_path) if item["rotation_dir"] else None,
         "lacks_issued_directory": not os.path.lexists(os.path.dirname(issued_path)),
+        "now": times.format_time(times.now()),
     }
 
 
@@ -479,7 +484,10 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
         raise FileError(f"{path}: another process changed it meanwhile; {offer('run again', 'repeat')}")
 
     old = _read_certificate(item)
-    new_ders = [certificate.der for certificate in certificate_reading.parse(new["content"].encode(), path)]
+    chain = certificate_reading.parse(new["content"].encode(), path)
+    if old and old.certificates:
+        _require_no_clock_conflict(path, chain[0], old.certificates[0])
+    new_ders = [certificate.der for certificate in chain]
     new_file = certificate_files.build_new_file(item, existing, certificate_files.complete_chain(new_ders, old))
 
     backups = installed_certificates.build_backup_files(state_dir, old)
@@ -487,6 +495,23 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
     note = installed_certificates.InstallationNote(new["asked"], item["issuer_id"] or "", backup_path)
     note_file = installed_certificates.build_note_file(state_dir, new_ders[0], note)
     return _Installation(new_ders[0], new_file, existing, [*backups, note_file], backup_path)
+
+
+def _require_no_clock_conflict(path: str, new: CertificateFacts, installed: CertificateFacts) -> None:
+    """Raise CertificateRefused if a key's certificate is valid on this host, and its new one is far from that."""
+    if new.key_id != installed.key_id:
+        return
+    conflict = clocks.find_conflict(_read_validity(new), _read_validity(installed), times.now())
+    if conflict:
+        raise CertificateRefused(f"{path}: {conflict}")
+
+
+def _read_validity(certificate: CertificateFacts) -> clocks.Validity | None:
+    # Not at the top: only a renewal needs it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+
+    description = describe.describe_certificate(certificate)
+    return clocks.parse_validity(description["not_before"], description["not_after"])
 
 
 def _write_files(installations: Sequence[_Installation]) -> None:

@@ -60,7 +60,7 @@ def run(task: _Task) -> AnyFlowResult:
                 key_switch.check_may_switch(store, rotation, state_dir, request["confirmed"])
             if task.step == protocol.AGREE.name:
                 return _agree(keys, state_dir, task.check_mode)
-            return _switch(keys, state_dir)
+            return _switch(keys, state_dir, request["now"])
         if task.step == protocol.ANNOUNCED.name:
             announcement = task.read_relay(protocol.ANNOUNCED)
             keys = _add_facts(_inspect_keys(task, items, state_dir, stack), announcement)
@@ -101,8 +101,9 @@ def _agree(keys: _Keys, state_dir: str, check_mode: bool) -> FlowResult[None, pr
     return FlowResult(any(row["changed"] for row in rows), rows, warnings=warnings)
 
 
-def _switch(keys: _Keys, state_dir: str) -> FlowResult[None, protocol.Row]:
+def _switch(keys: _Keys, state_dir: str, controller_time: str) -> FlowResult[None, protocol.Row]:
     """Activate the successors that are ready, and resume interrupted switches."""
+    keys = [(store, replace(rotation, controller_time=controller_time)) for store, rotation in keys]
     warnings: list[str] = []
     rows = [key_switch.switch(store, rotation, state_dir, warnings) for store, rotation in keys]
     for (_store, rotation), row in zip(keys, rows):

@@ -59,7 +59,7 @@ def inspect_disks(items: Sequence[DiskItem]) -> list[Volume]:
     # Imported here, because many hosts have no disks.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
 
-    return [headers.inspect(item["device"]) for item in items]
+    return [headers.report(item["device"]) for item in items]
 
 
 def _run_batch(task: HostTask[Options]) -> FlowResult[Reply, None]:

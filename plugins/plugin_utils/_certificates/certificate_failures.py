@@ -8,9 +8,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import (
+    do_clocks_differ,
+)
 
 
 def describe_failure(plan: CertificatePlan) -> ErrorRow | None:
@@ -69,6 +73,10 @@ def _summarize_refusals(refused_plans: Sequence[CertificatePlan]) -> ErrorRow:
         f"the issued certificate was rejected, and the existing files are unchanged: {reasons}. Have it revoked, and "
         f"{remedy}"
     )
+    inspection = refused_plans[0].inspection
+    if do_clocks_differ(inspection):
+        message += f". The host's clock shows {inspection['now']}, unlike the controller's"
+        message += f". {clocks.offer_correction()}"
     return {"class": type(refused_plans[0].refusal).__name__, "message": message}
 
 

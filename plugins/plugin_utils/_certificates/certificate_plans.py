@@ -167,7 +167,7 @@ def build_plan(
         return plan
 
     refusal_note = inspection["refused"]
-    if csr and refusal_note["order"] == csr.compute_order_digest(item):
+    if csr and refusal_note["order"] == csr.compute_order_digest(item, inspection):
         refusal = CertificateRefused(describe.escape_for_display(refusal_note["problem"]))
         return replace(plan, refusal=refusal, refusal_note=refusal_note)
     return plan

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, clocks, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
@@ -75,13 +75,21 @@ class HostCsr:
             facts["critical"] = True
         return canonical.hash_bytes(json.dumps(facts, sort_keys=True).encode())
 
-    def compute_order_digest(self, item: KeyItem) -> str:
+    def compute_order_digest(self, item: KeyItem, inspection: InspectionRow) -> str:
         """Return a digest of what this CSR requests and of the CA that is to sign it (``item["issuer_id"]``).
 
-        A later run compares it, so as not to order a certificate again that has already failed validation.
+        A later run compares it, so as not to order a certificate again that has already failed validation. A
+        wrong clock may be the cause of that, so the digest changes when the clocks agree again.
         """
-        issuer_id = item["issuer_id"] or ""
-        return canonical.hash_bytes(f"{self.digest} {issuer_id}".encode())
+        order = f"{self.digest} {item['issuer_id'] or ''}"
+        if do_clocks_differ(inspection):
+            order += " clocks differ"
+        return canonical.hash_bytes(order.encode())
+
+
+def do_clocks_differ(inspection: InspectionRow) -> bool:
+    """Return whether the host's clock is far from the controller's."""
+    return abs(times.parse(inspection["now"]) - times.now()) > clocks.TOLERANCE
 
 
 def read_host_csr(item: KeyItem, inspection: InspectionRow, check_mode: bool, presume_requests: bool) -> HostCsr | None:
@@ -194,7 +202,7 @@ def evaluate_current_certificate(
         current = issued.read(inspection["certificate"])
         _require_leaf_first(current, key_id)
         _require_readable_dates(current)
-        current.require_currently_valid()
+        current.require_currently_valid(times.parse(inspection["now"]))
     except CertificateRefused as error:
         return None, f"the current certificate cannot be kept: {error}"
     if current.facts.key_id != key_id:

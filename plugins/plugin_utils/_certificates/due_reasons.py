@@ -73,6 +73,8 @@ def find_certificate_reasons(
             yield Reason("it has no certificate")
         return
 
+    if certificate.is_postdated(criteria.now):
+        yield Reason(f"its certificate is not valid before {times.format_time(certificate.not_before)}")
     yield from _find_leaf_expiry(options, certificate, criteria)
     yield from _find_chain_expiry(options, certificate, criteria)
     if certificate.revocation is RevocationCause.OF_CA:

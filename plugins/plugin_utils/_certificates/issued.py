@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks, times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, certificate_signature
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem as pem_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import (
@@ -50,8 +50,6 @@ try:
     from cryptography.exceptions import UnsupportedAlgorithm
 except ImportError as error:
     record_missing_library(error)
-
-_CLOCK_SKEW = datetime.timedelta(minutes=5)
 
 
 @dataclass(frozen=True)
@@ -97,11 +95,15 @@ class IssuedCertificate:
         end = times.parse(self.description["not_after"] or "")
         return begin, end
 
-    def require_currently_valid(self) -> None:
-        """Raise CertificateRefused unless the certificate is currently valid, allowing for clock skew at its start."""
+    def require_currently_valid(self, host_time: datetime.datetime | None = None) -> None:
+        """Raise CertificateRefused unless the certificate is currently valid, allowing for clock skew at its start.
+
+        With ``host_time``, it is enough that its validity has begun on the host's clock.
+        """
+        now = times.now()
         begin = self.description["not_before"]
         end = self.description["not_after"]
-        if not begin or not end or not times.parse(begin) - _CLOCK_SKEW <= times.now() < times.parse(end):
+        if not begin or not end or clocks.is_future(times.parse(begin), now, host_time) or times.parse(end) <= now:
             raise CertificateRefused(f"it is not currently valid (valid from {begin} to {end})")
 
     def is_due(self, ahead: datetime.timedelta) -> bool:
@@ -417,5 +419,5 @@ def _list_constraint_differences(
         yield "its extended key usage is not critical, which timeStamping requires"
 
     begin, end = certificate.validity
-    if terms.days and (end - begin + _CLOCK_SKEW).days < terms.days:
+    if terms.days and (end - begin + clocks.SKEW).days < terms.days:
         yield f"it expires at {certificate.description['not_after']}, earlier than the requested {terms.days} days"

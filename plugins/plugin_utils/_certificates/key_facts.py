@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import CaChange
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
@@ -63,6 +64,7 @@ class InstalledCertificate:
         is_placeholder: Whether it is self-signed, although it should come from a CA (placeholders.py).
         is_own_root: Whether it is a root from the issuer self_signed.
         ca_change: How its CA on a host has changed since; None if it has not, or that is unknown.
+        host_time: The time on its host's clock, if the host has just reported it.
     """
 
     not_before: datetime.datetime
@@ -75,6 +77,11 @@ class InstalledCertificate:
     is_own_root: bool = False
     is_restored: bool = False
     ca_change: CaChange | None = None
+    host_time: datetime.datetime | None = None
+
+    def is_postdated(self, now: datetime.datetime) -> bool:
+        """Return whether the certificate is not valid yet, on the controller's clock and on the host's."""
+        return clocks.is_future(self.not_before, now, self.host_time)
 
     @property
     def end(self) -> datetime.datetime:
@@ -91,6 +98,7 @@ class Successor:
         issuer_id: The identity of its certificate's issuer, if this collection installed that certificate.
         problem: Why it cannot be activated yet.
         needs_revocation: Its certificate was refused, and no other may be ordered until the operator removes it.
+        has_clock_conflict: Its certificate is far from valid on the host's clock, on which the one in use is valid.
     """
 
     key_id: str
@@ -99,6 +107,7 @@ class Successor:
     issuer_id: str | None = None
     problem: str | None = None
     needs_revocation: bool = False
+    has_clock_conflict: bool = False
 
 
 @dataclass(frozen=True)

@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     Refusal,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, clocks, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import USAGE_BITS
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
     InspectionReply,
@@ -64,6 +64,7 @@ class Verdict:
         problem: Why the certificate is refused, or None if it may be used.
         needs_revocation: The certificate is refused, but it is for the successor and has not expired. No other is
             ordered until the operator removes the file.
+        has_clock_conflict: The certificate is refused only because of the host's clock (clocks.py).
         not_before, not_after: The validity period of a certificate that may be used.
     """
 
@@ -72,6 +73,7 @@ class Verdict:
     warnings: tuple[str, ...] = ()
     der: bytes = b""
     needs_revocation: bool = False
+    has_clock_conflict: bool = False
     not_before: str | None = None
     not_after: str | None = None
 
@@ -109,7 +111,7 @@ def validate(
         warnings = issued.validate(certificate, replace(terms, policy=policy), path)
     except Refusal as error:
         problem = f"{path}: {error}"
-        needs_revocation = _needs_revocation(certificate, key_id)
+        needs_revocation = _needs_revocation(certificate, key_id) and not _is_misdated_order(certificate, item, row)
         if needs_revocation:
             problem += _describe_revocation_remedy(certificate)
         return Verdict(file["digest"], problem, needs_revocation=needs_revocation)
@@ -118,12 +120,15 @@ def validate(
     chain_end = ca_replies.find_chain_expiry(certificate.parts)
     if item["issuer_id"] is None and chain_end and times.parse(chain_end) <= times.now():
         return Verdict(file["digest"], f"{path}: a CA certificate in its chain has expired at {chain_end}")
+    installed = clocks.parse_validity(row["not_before"], row["not_after"])
+    conflict = clocks.find_conflict(certificate.validity, installed, times.parse(row["now"]))
     description = certificate.description
     return Verdict(
         file["digest"],
-        None,
+        f"{path}: {conflict}" if conflict else None,
         tuple(warnings),
         certificate.facts.der,
+        has_clock_conflict=conflict is not None,
         not_before=description["not_before"],
         not_after=description["not_after"],
     )
@@ -151,6 +156,17 @@ def _needs_revocation(certificate: issued.IssuedCertificate, key_id: str) -> boo
     if certificate.facts.key_id != key_id:
         return False
     return (certificate.description["not_after"] or "") >= times.format_time(times.now())
+
+
+def _is_misdated_order(certificate: issued.IssuedCertificate, item: KeyItem, row: InspectionRow) -> bool:
+    """Return whether an earlier run has ordered a certificate that is not valid yet on either clock.
+
+    That run has validated it, but its clock was ahead. So it allows nothing that was not requested, and is replaced.
+    """
+    not_before = certificate.description["not_before"]
+    if not (not_before and item["issuer_id"] and row["next_issuer_id"]):
+        return False
+    return clocks.is_future(times.parse(not_before), times.now(), times.parse(row["now"]))
 
 
 def _describe_revocation_remedy(certificate: issued.IssuedCertificate) -> str:

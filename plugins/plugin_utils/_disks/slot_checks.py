@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import cast, get_args
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Slot, Volume, VolumeState
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
@@ -53,8 +53,11 @@ def read_volumes(reported: object, devices: Sequence[str]) -> list[Volume]:
 
 
 def _read_volume(entry: object, device: str) -> Volume:
-    canonical.check_fields(entry, _VOLUME_FIELDS, "a volume")
+    has_time = isinstance(entry, dict) and "now" in entry
+    canonical.check_fields(entry, {**_VOLUME_FIELDS, "now": str} if has_time else _VOLUME_FIELDS, "a volume")
     volume = cast(Volume, entry)
+    if has_time:
+        times.parse(volume["now"])
     if volume["device"] != device or volume["state"] not in get_args(VolumeState):
         raise FormatError("a volume has another device or an unknown state")
     if volume["state"] != "luks2":

@@ -40,7 +40,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     VaultError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
@@ -102,6 +102,7 @@ _INSPECTION_FIELDS = {
     "refused": dict,
     "uninstalled": dict,
     "lacks_issued_directory": bool,
+    "now": str,
     **dict.fromkeys(_INSPECTION_ERRORS, object),
 }
 _REFUSAL_NOTE_FIELDS = {"path": str, **refused_certificates.NOTE_FIELDS}
@@ -213,6 +214,7 @@ def _validate_inspection(reply: HostReply[None, protocol.InspectionRow], count: 
     with explain_malformed_reply("its certificates"):
         for row in reply.results:
             canonical.check_fields(row, _INSPECTION_FIELDS, "a row")
+            times.parse(row["now"])
             canonical.check_fields(row["refused"], _REFUSAL_NOTE_FIELDS, "a refusal")
             canonical.check_fields(row["uninstalled"], _UNINSTALLED_FIELDS, "an uninstalled certificate")
             for error in (row["error"], row["target_error"], row["issued_error"]):
@@ -469,7 +471,7 @@ def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequ
                 path=path,
                 content=plan.refused_certificate.pem,
                 serial=plan.refused_certificate.description["serial"],
-                order=plan.csr.compute_order_digest(plan.item),
+                order=plan.csr.compute_order_digest(plan.item, plan.inspection),
                 problem=str(plan.refusal),
             )
             request["refused"].append(refused)

@@ -145,13 +145,32 @@ def _read_key_facts(job: DiskEnrolment, disks: Sequence[Disk], rotation: Rotatio
 
     banned = standing.find_banned(job.host.vault, key_ids)
     released: list[str] = []
+    warnings = list(prediction.warnings)
     if rotation and rotation.compromised:
         banned = banned.union(rotation.compromised)
     elif rotation:
-        releases = released_disk_keys.find_released(job.host.vault, key_ids)
-        released = [key_id for key_id, release in releases.items() if not release.is_open]
+        released, clock_warnings = _find_due_releases(job.host, disks, key_ids)
+        warnings += clock_warnings
     archives = dict(zip(key_ids, prediction.rows))
-    return KeyFacts(archives, banned, released), list(prediction.warnings)
+    return KeyFacts(archives, banned, released), warnings
+
+
+def _find_due_releases(host: ManagedHost, disks: Sequence[Disk], key_ids: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Return the released keys whose requests are completed, or have expired on both clocks; and warnings."""
+    host_time = disks[0].volume.get("now", "")
+    due = []
+    warnings = []
+    for key_id, release in released_disk_keys.find_released(host.vault, key_ids).items():
+        if release.is_open:
+            continue
+        if release.expires <= host_time:
+            due.append(key_id)
+        else:
+            warnings.append(
+                f"{host.name}: the released disk key {key_id[:16]} is kept until its request expires at "
+                f"{release.expires} for the host too, whose clock shows {host_time}. If a clock is wrong, correct it"
+            )
+    return due, warnings
 
 
 def _refuse_absent_keys(host: ManagedHost, state: HostDisks, rotation: Rotation) -> None:

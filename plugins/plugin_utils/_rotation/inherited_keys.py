@@ -37,7 +37,8 @@ def add_replacement_time(vault: Vault, old: PredecessorRow) -> PredecessorRow:
     except FormatError:  # the note only shortens the search
         generated = None
     not_before = generated - _CLOCK_SKEW if generated else None
-    return {**old, "replaced": rotation_events.find_replacement_time(vault, old["key_id"], not_before)}
+    logged = rotation_events.find_replacement_time(vault, old["key_id"], not_before)
+    return {**old, "replaced": logged, "replaced_on_controller": logged}
 
 
 def read_generation_times(vault: Vault, predecessors: Iterable[PredecessorRow]) -> dict[str, datetime.datetime]:

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     RotationRefused,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
@@ -132,12 +133,12 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
         certificate_reasons.append(
             Reason(f"{options.certificate} is the certificate of another key", futility=futility)
         )
-    has_expired = host.certificate is not None and host.certificate.end <= criteria.now
+    is_invalid = _is_outside_validity(host.certificate, criteria.now)
     plan = KeyPlan(
         state="current",
         reasons=(*key_reasons, *certificate_reasons),
         generated=generated,
-        is_urgent=has_expired or revocation is not None or host.has_other_certificate or banned is not None,
+        is_urgent=is_invalid or revocation is not None or host.has_other_certificate or banned is not None,
         is_banned=banned is not None,
     )
     if options.can_certify and not (banned or is_revoked):
@@ -149,7 +150,7 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
         return KeyPlan("current", generated=generated)  # predecessor_plans.py has it removed
     if host.supplied and not options.can_certify and all(reason.futility for reason in key_reasons):
         without_supplied = plan_key(options, replace(host, supplied=None), vault, criteria)
-        return _plan_supplied(without_supplied, options, host.supplied, host.certificate)
+        return _plan_supplied(without_supplied, options, host.supplied, host.certificate, criteria.now)
     location = KeyLocation.parse(options.key)
     if not location.kind.can_rename(location.text):
         is_unusable = is_revoked or banned is not None
@@ -181,6 +182,10 @@ def may_split_shared_key(options: KeyOptions, usage: str | None) -> bool:
     After a rotation, they could not decrypt the data that is encrypted to this host's new key.
     """
     return usage not in SIGNING and not options.split_shared
+
+
+def _is_outside_validity(certificate: InstalledCertificate | None, now: datetime.datetime) -> bool:
+    return certificate is not None and (certificate.end <= now or certificate.is_postdated(now))
 
 
 def _find_ban_time(host: HostFacts, vault: VaultFacts, criteria: Criteria) -> datetime.datetime | None:
@@ -321,7 +326,11 @@ def _plan_renewal(plan: KeyPlan, options: KeyOptions) -> KeyPlan:
 
 
 def _plan_supplied(
-    plan: KeyPlan, options: KeyOptions, supplied: SuppliedCertificate, installed: InstalledCertificate | None
+    plan: KeyPlan,
+    options: KeyOptions,
+    supplied: SuppliedCertificate,
+    installed: InstalledCertificate | None,
+    now: datetime.datetime,
 ) -> KeyPlan:
     """Plan a key for which the operator has supplied a certificate; ``plan`` is its plan without that.
 
@@ -329,6 +338,8 @@ def _plan_supplied(
     """
     path = options.next_certificate
     problem = supplied.problem
+    if installed and installed.is_postdated(now):
+        installed = None  # every valid certificate is older
     if not problem and installed and supplied.not_before and supplied.not_before < installed.not_before:
         problem = f"{path}: it is older than the installed certificate"
     if not problem:
@@ -353,6 +364,8 @@ def _plan_successor(
         return replace(plan, step=NextStep.DISCARD, warnings=(warning,))
     if successor.needs_revocation:
         return replace(plan, problem=CertificateRefused(f"{successor.problem}. The old key stays in use"))
+    if successor.has_clock_conflict:
+        return replace(plan, problem=CertificateRefused(str(successor.problem)))
 
     has_other_issuer = bool(successor.issuer_id and options.issuer_id and successor.issuer_id != options.issuer_id)
     step = NextStep.PREPARE if successor.problem or has_other_issuer else NextStep.SWITCH
@@ -372,6 +385,8 @@ def _find_objection(
 
     banned = _find_ban_time(host, vault, criteria)
     generated = vault.successor_generated or successor.file_time
+    if generated and clocks.is_future(generated, criteria.now):
+        generated = None  # a wrong clock has dated it
     if banned and not vault.is_successor_fresh and (generated is None or generated <= banned):
         return (
             "it is older than the ban and may have been stolen too. If it has a certificate, add its ID to "

@@ -51,6 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import 
     key_records,
     old_ca_keys,
     predecessor_plans,
+    rotation_rows,
     switch_guard,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import KeyPlan
@@ -197,6 +198,8 @@ def plan_all(
     keys = [replace(key, sharers=_omit_declared(key, key.sharers, read_shared_keys)) for key in keys]
     keys = _mark_revoked(keys, vault)  # first, because it refuses a malformed certificate
     keys = _add_noted_issuers(keys, vault)
+    banned = {*records.ban_times, *criteria.compromised}
+    keys = [replace(key, row=rotation_rows.waive_clock_conflict(key.row, banned)) for key in keys]
     keys, records = _add_inherited_times(keys, records, criteria, vault)
     keys = [replace(key, row=old_ca_keys.mark_predecessors(key.row, is_issuer)) for key in keys]
     planned = [_plan(key, records, None, criteria) for key in keys]
@@ -372,6 +375,7 @@ def _plan(
         )
     if not (key.is_delivered or key.leaves_old_key):
         warnings.extend(predecessor_plans.list_warnings(row, records))
+        warnings.extend(predecessor_plans.warn_of_disputed_periods(row, key.item, records, criteria))
     return PlannedKey(
         key, plan, old, warnings, has_record=key_id in records.archived, is_registered=key_id in records.registered
     )
@@ -392,6 +396,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             is_restored=row["is_restored"],
             is_placeholder=_has_placeholder(key),
             is_own_root=placeholders.is_own_root(key.item["usage"], row["issuer_id"]),
+            host_time=times.parse(row["now"]),
         )
     successor = None
     if row["next_key_id"]:
@@ -402,6 +407,7 @@ def _build_host_facts(key: InspectedKey) -> HostFacts:
             issuer_id=row["next_issuer_id"],
             problem=row["problem"],
             needs_revocation=_needs_revocation(row),
+            has_clock_conflict=rotation_rows.has_clock_conflict(row),
         )
     supplied = None
     if "supplied" in row and not row["is_supplied_installed"]:

@@ -6,7 +6,9 @@
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Iterator
+from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
@@ -20,6 +22,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_records import KeyRecords
+
+
+@dataclass(frozen=True)
+class _Period:
+    """A retention period as each clock measures it from its own start, so that one wrong clock destroys no key."""
+
+    has_passed_on_host: bool
+    has_passed_on_controller: bool
+
+    @property
+    def has_passed(self) -> bool:
+        return self.has_passed_on_host and self.has_passed_on_controller
+
+    @property
+    def is_disputed(self) -> bool:
+        return self.has_passed_on_host != self.has_passed_on_controller
 
 
 def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, criteria: Criteria) -> list[OldKeyRow]:
@@ -36,7 +54,7 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
             is_unwanted = False
         else:
             # An old signing key is destroyed once its services have the new key, or the operator keeps it on purpose.
-            is_unwanted = not signs and _has_retention_expired(old, row, records, criteria)
+            is_unwanted = not signs and _has_retention_expired(old, row, item, records, criteria)
         # Any file can be named like a predecessor, but every key of a declared history belongs to its item.
         is_own_stolen_key = old["key_id"] in criteria.compromised and holds_key_history
         retire = is_unwanted and (_is_fully_replaced(old, row) or (is_own_stolen_key and row["state"] == "current"))
@@ -92,21 +110,62 @@ def _is_fully_replaced(old: PredecessorRow, row: InspectionRow) -> bool:
     return is_idle and has_other_key and old["replaced"] is not None
 
 
-def _has_retention_expired(old: PredecessorRow, row: InspectionRow, records: KeyRecords, criteria: Criteria) -> bool:
-    """Return whether a predecessor has been kept on the host for long enough.
+def warn_of_disputed_periods(
+    row: InspectionRow, item: KeyItem, records: KeyRecords, criteria: Criteria
+) -> Iterator[str]:
+    """Yield a warning for each predecessor that is kept because its retention has ended on only one clock."""
+    for old in row["old"]:
+        if item["old_keys"] == "keep" or old["is_ca"] or only_signs(old, records.archived):
+            continue
+        retention = _list_retention_periods(old, row, item, records, criteria)
+        if not any(period.has_passed for period in retention) and any(period.is_disputed for period in retention):
+            yield (
+                f"{old['key']} is kept until its retention period has passed for both the controller and the host, "
+                f"whose clock shows {row['now']}. If a clock is wrong, correct it"
+            )
 
-    That is so once the option ``keep`` has elapsed since its replacement, or the policy's maximum period of use for
-    decryption (``recipient_usage_period``) has elapsed since its generation.
+
+def _has_retention_expired(
+    old: PredecessorRow, row: InspectionRow, item: KeyItem, records: KeyRecords, criteria: Criteria
+) -> bool:
+    """Return whether a predecessor has been kept on the host for long enough."""
+    return any(period.has_passed for period in _list_retention_periods(old, row, item, records, criteria))
+
+
+def _list_retention_periods(
+    old: PredecessorRow, row: InspectionRow, item: KeyItem, records: KeyRecords, criteria: Criteria
+) -> list[_Period]:
+    """Return the periods of which any one ends a predecessor's retention.
+
+    The option ``keep`` counts from its replacement, and the policy's ``recipient_usage_period`` from its generation.
     """
-    if criteria.keep and old["replaced"]:
-        keep_until = periods.add_period(times.parse(old["replaced"]), criteria.keep)
-        if keep_until <= criteria.now:
-            return True
+    if not (old["replaced"] and old["replaced_on_controller"]):
+        return []
+    replaced = times.parse(old["replaced"])
+    host_time = times.parse(row["now"])
 
-    if not criteria.policy:
-        return False
-    rule = criteria.policy.get_rules(row["usage"]).get("recipient_usage_period")
-    generation_time = records.generation_times.get(old["key_id"])
-    if not rule or not generation_time:
-        return False
-    return periods.add_period(generation_time, rule.value) <= criteria.now
+    def measure(length: str, host_start: datetime.datetime, controller_start: datetime.datetime) -> _Period:
+        return _Period(
+            has_passed_on_host=periods.add_period(host_start, length) <= host_time,
+            has_passed_on_controller=periods.add_period(controller_start, length) <= criteria.now,
+        )
+
+    retention = []
+    if criteria.keep:
+        retention.append(measure(criteria.keep, replaced, times.parse(old["replaced_on_controller"])))
+
+    rule = criteria.policy.get_rules(row["usage"]).get("recipient_usage_period") if criteria.policy else None
+    generated = records.generation_times.get(old["key_id"])
+    if rule and generated:
+        # A key existed when it was replaced, even if its file was written again since.
+        host_start = min(_read_file_time(old, item) or generated, replaced)
+        retention.append(measure(rule.value, host_start, generated))
+    return retention
+
+
+def _read_file_time(old: PredecessorRow, item: KeyItem) -> datetime.datetime | None:
+    """Return when the host wrote a predecessor's file, or None if the key has no file of its own."""
+    location = KeyLocation.of_item(item)
+    if not location.file or location.capabilities.holds_key_history:
+        return None
+    return times.parse(old["modified"])

@@ -6,7 +6,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, TypeVar, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
@@ -28,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 #: For each kind of row, the members that are never None with their types, and the members that are a string or None.
 _INSPECTION_FIELDS = {
     "key": str,
+    "now": str,
     "next": str,
     "state": str,
     "begun": bool,
@@ -63,7 +65,7 @@ _INSPECTION_NULLABLE = (
     "other_key_id",
 )
 _PREDECESSOR_FIELDS = {"key": str, "key_id": str, "modified": str, "signs": bool, "is_ca": bool, "may_be_issuer": bool}
-_PREDECESSOR_NULLABLE = ("archived", "replaced")
+_PREDECESSOR_NULLABLE = ("archived", "replaced", "replaced_on_controller")
 _RESULT_FIELDS = {"key": str, "state": str, "changed": bool}
 _RESULT_NULLABLE = ("key_id", "old_key_id", "old", "certificate", "problem")
 #: By state, the members that must not be None.
@@ -75,7 +77,16 @@ _REQUIRED_BY_STATE = {
     "switched": ("key_id", "old_key_id"),
 }
 _DIGESTS = ("key_id", "next_key_id", "old_key_id", "archived", "next_archived")
-_TIMES = ("modified", "next_modified", "not_before", "not_after", "chain_not_after", "replaced")
+_TIMES = (
+    "now",
+    "modified",
+    "next_modified",
+    "not_before",
+    "not_after",
+    "chain_not_after",
+    "replaced",
+    "replaced_on_controller",
+)
 
 _RowT = TypeVar("_RowT", InspectionRow, Row)
 
@@ -121,6 +132,19 @@ def _add_verdict(
     verdict = successor_certificates.validate(policy, reply, item, row)
     state = "waiting" if verdict.problem else "ready"
     return {**row, "state": state, "problem": verdict.problem, "verdict": verdict}
+
+
+def has_clock_conflict(row: CheckedRow) -> bool:
+    """Return whether only the host's clock keeps a successor from being activated."""
+    return "verdict" in row and row["verdict"].has_clock_conflict
+
+
+def waive_clock_conflict(row: CheckedRow, banned: Container[str]) -> CheckedRow:
+    """Return the row with its successor ready if the key in use is banned, and so has no working certificate."""
+    if not (has_clock_conflict(row) and row["key_id"] in banned):
+        return row
+    verdict = replace(row["verdict"], problem=None, has_clock_conflict=False)
+    return {**row, "state": "ready", "problem": None, "verdict": verdict}
 
 
 def check_result_rows(items: Sequence[KeyItem], reply: HostReply[None, Row]) -> list[Row]:

@@ -22,6 +22,7 @@ from dataclasses import dataclass, field, replace
 from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, NotArchivedRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_evidence, removal_reasons
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import Ban, ProvenSuccessor
@@ -111,13 +112,23 @@ def _inspect(job: Switching, reply: _InspectionReply | None) -> tuple[_Inspectio
         age_options.check(item)
     if reply is None:
         reply = job.call(protocol.INSPECT, None)
-    return reply, rotation_rows.check_inspection_rows(job.items, job.host.policy, reply)
+    return reply, _check_inspection(job, reply)
+
+
+def _check_inspection(job: Switching, reply: _InspectionReply) -> list[CheckedRow]:
+    """Return the validated rows of an inspection. No clock keeps a banned key in use."""
+    rows = rotation_rows.check_inspection_rows(job.items, job.host.policy, reply)
+    key_ids = [str(row["key_id"]) for row in rows if rotation_rows.has_clock_conflict(row)]
+    if not key_ids:
+        return rows
+    banned = {*job.stolen, *standing.find_banned(job.host.vault, key_ids)}
+    return [rotation_rows.waive_clock_conflict(row, banned) for row in rows]
 
 
 def agree(job: Switching, reply: _InspectionReply) -> Switched:
     """Check the successors of shared keys as for a switch, and have the host record that it is ready for them."""
     host = job.host
-    rows = rotation_rows.check_inspection_rows(job.items, host.policy, reply)
+    rows = _check_inspection(job, reply)
     ready = [row for row in rows if row["state"] == "ready"]
     key_ids = [get_next_key_id(row) for row in ready]
     with host.log.refusals_recorded("rotate", key_ids):
@@ -154,7 +165,7 @@ def _check_successors(
         if "verdict" in row:
             verdict = row["verdict"]
             verdicts[row["key"]] = protocol.CertificateVerdict(digest=verdict.digest, problem=verdict.problem)
-    return protocol.SwitchRequest(confirmed=confirmed, verdicts=verdicts)
+    return protocol.SwitchRequest(confirmed=confirmed, verdicts=verdicts, now=times.format_time(times.now()))
 
 
 def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> Switched:

@@ -19,22 +19,37 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
 
+CONTROLLER = "localhost"
 _START = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
 #: In seconds. The kernel's clock for files lags behind by up to one tick.
 _FILE_TIME_LAG = 0.01
 
 
 class Clock:
-    """A clock that moves only when it is told to."""
+    """A clock that moves only when it is told to.
+
+    Attributes:
+        errors: By the name of a host, or ``CONTROLLER``, how far that machine's clock is ahead of the true time.
+    """
 
     def __init__(self) -> None:
         """Start at a fixed time."""
         self._real_times = [0.0]
         self._times = [_START]
+        self._machine = CONTROLLER
+        self.errors: dict[str, datetime.timedelta] = {}
 
     def now(self) -> datetime.datetime:
-        """Return the current time."""
+        """Return the true time."""
         return self._times[-1]
+
+    def read(self) -> datetime.datetime:
+        """Return the time that the machine shows on which the product is running."""
+        return self.now() + self.errors.get(self._machine, datetime.timedelta(0))
+
+    def use_machine(self, name: str) -> contextlib.AbstractContextManager:
+        """Show the product this machine's clock for a while."""
+        return mock.patch.object(self, "_machine", name)
 
     def advance(self, **period: float) -> None:
         """Let a period pass, given as for ``timedelta``."""
@@ -45,7 +60,7 @@ class Clock:
     def install(self) -> Iterator[None]:
         """Make the product use this clock. No time passes while it waits for a service, and verify tries once."""
         with (
-            mock.patch.object(times, "now", self.now),
+            mock.patch.object(times, "now", self.read),
             mock.patch.object(rotation_files, "read_modification_time", self._read_modification_time),
             mock.patch.object(served_certificates, "_schedule_attempts", lambda _timeout: [600]),
             mock.patch.object(service_reloads, "sleep", lambda _seconds: None),

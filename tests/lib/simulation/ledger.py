@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import base64
+import datetime
 import os
 import re
 from dataclasses import dataclass, field
@@ -46,6 +47,7 @@ class Key:
         signs: Whether a copy or an item of the key has ever shown that it signs.
         is_ca: Whether it has ever belonged to the item of a CA.
         is_stolen: Whether it is a key of the mesh that a thief has, whatever the product was told.
+        replaced: The true time at which it was first seen as a predecessor.
     """
 
     name: str
@@ -64,6 +66,7 @@ class Key:
     signs: bool = False
     is_ca: bool = False
     is_stolen: bool = False
+    replaced: datetime.datetime | None = None
 
 
 @dataclass(frozen=True)
@@ -81,6 +84,11 @@ class Copy:
     path: str
     shows_signing: bool
     has_signing_certificate: bool
+
+    @property
+    def is_predecessor(self) -> bool:
+        """Whether the copy has the name that a rotation gives to an old key."""
+        return locations.get_name(self.path).endswith(self.key.key_id[:16])
 
     @property
     def store(self) -> Token | Path:
@@ -283,6 +291,8 @@ class Ledger:
                 files[str(host.volume.path)] = host.volume.read_version()
         for copy in copies:
             _record_use(copy)
+            if copy.is_predecessor and copy.key.replaced is None:
+                copy.key.replaced = world.clock.now()
         self._record_mesh_chains(files)
         vault = VaultContents(world.vault_path)
         self._add_disk_keys(vault)

@@ -20,7 +20,7 @@ from simulation.checks import repetition
 from simulation.checks.messages import StatusCheck
 from simulation.checks.transition import Transition
 from simulation.choices import Choices
-from simulation.clock import Clock
+from simulation.clock import CONTROLLER, Clock
 from simulation.faults import Fault
 from simulation.hosts import TOKEN_DECRYPTION_KEY, Host
 from simulation.ledger import Key, Ledger
@@ -136,6 +136,8 @@ class Simulation:
 
         step = Transition(self.world, self.ledger, run, fault, outcome, before, self.state)
         for check in checks.ALL:
+            if check in checks.NEED_TRUE_TIME and CONTROLLER in self.world.clock.errors:
+                continue
             cases = list(check(step))
             self.counts.update(cases)
             self.counts[f"check: {check.__name__}"] += bool(cases)

@@ -152,4 +152,5 @@ class World:
             frozenset(unreachable),
             token_environments=environments,
             token_libraries=libraries,
+            use_clock_of=self.clock.use_machine,
         )

@@ -13,6 +13,7 @@ from __future__ import annotations
 from simulation.checks import (
     agents,
     certificate_status,
+    clocks,
     departures,
     deposits,
     destruction,
@@ -39,6 +40,8 @@ ALL = (
     messages.check_mistyped_vault,
     destruction.check_removals_have_a_reason,
     destruction.check_issuer_keeps_its_key,
+    clocks.check_valid_certificates_stay_valid,
+    clocks.check_retention_has_passed,
     identities.check_recipients_are_archived,
     identities.check_every_identity_is_archived,
     secrets.check_no_signing_key_is_archived,
@@ -101,4 +104,12 @@ ALL = (
     mesh.check_trust_files,
     mesh.check_offline_root_is_not_missed,
     remedies.check_each_failure_has_a_remedy,
+)
+#: A controller with a wrong clock cannot know what is due, and so cannot keep these. clocks.py has what it must keep.
+NEED_TRUE_TIME = (
+    serving.check_services_after_rotation,
+    certificate_status.check_status_of_certificates,
+    sharing.check_split_addresses,
+    mesh.check_members_accept_each_other,
+    mesh.check_offline_root_is_not_missed,
 )

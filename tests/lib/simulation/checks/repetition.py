@@ -58,7 +58,9 @@ def _is_predictable(real: Transition) -> bool:
     has_service_failed = "ServiceError" in real.outcome.output
     has_remote_ca_failed = "the CA on " in real.outcome.message or "cannot renew its CRL" in real.outcome.message
     has_ca_refused = "is never certified again" in real.outcome.message
-    return not (has_service_failed or has_remote_ca_failed or has_ca_refused)
+    # Only the certificate that a CA has issued shows whether the host's clock accepts it.
+    has_clock_conflict = any(remedy["action"] == "correct_clock" for remedy in real.outcome.remedies)
+    return not (has_service_failed or has_remote_ca_failed or has_ca_refused or has_clock_conflict)
 
 
 def is_repeatable(step: Transition) -> bool:

@@ -131,7 +131,12 @@ def _run_on_host(call: Call, task: SimpleNamespace, name: str, options: dict, _v
     call.connect()
     module = importlib.import_module(f"{PLUGINS}.modules.{name.rpartition('.')[2]}")
     process = _ModuleProcess(_serialize(options), task.check_mode)
-    with mock.patch.object(_module, "_Module", process.start), _own_process(), _own_library(call):
+    with (
+        mock.patch.object(_module, "_Module", process.start),
+        _own_process(),
+        _own_library(call),
+        call.site.use_clock_of(call.host),
+    ):
         module.main()
     return _serialize(process.result)
 

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -50,6 +51,7 @@ class Site:
         before_call: Called before a module starts on a host.
         token_environments: By the name of each host that has a token, the variables with which SoftHSM finds it.
         token_libraries: The paths under which the hosts load SoftHSM, or another library.
+        use_clock_of: Shows the product the clock of the named host while a module runs there.
     """
 
     inventory: Path
@@ -59,6 +61,7 @@ class Site:
     before_call: Callable[[], None] = lambda: None
     token_environments: dict[str, dict[str, str]] = field(default_factory=dict)
     token_libraries: frozenset[str] = frozenset()
+    use_clock_of: Callable[[str], contextlib.AbstractContextManager] = contextlib.nullcontext
 
 
 @dataclass

@@ -164,6 +164,12 @@ def renew_ca(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
 
 
 @action
+def correct_clock(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Synchronize all clocks."""
+    simulation.world.clock.errors.clear()
+
+
+@action
 def restore_crl(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     """Copy the CRL that was published before the CA's records were lost into the CA's directory."""
     Path(remedy["path"], "published.crl").write_bytes(simulation.world.authority.published_crl)

@@ -50,6 +50,18 @@ def test_due_at_the_shorter_of_ahead_and_a_third_or_half_of_the_lifetime(lifetim
     assert [plan(host, today).is_urgent for today in (lifetime - 0.01, lifetime)] == [False, True]
 
 
+@pytest.mark.parametrize(("controller_day", "host_day", "is_due"), [(-1, -1, True), (-1, 1, False), (1, -1, False)])
+def test_certificate_is_due_if_it_is_not_valid_yet_on_both_clocks(controller_day, host_day, is_due):
+    certificate = InstalledCertificate(START, day(90), host_time=day(host_day))
+    planned = plan(facts(certificate=certificate), controller_day)
+    assert (planned.step is NextStep.PREPARE, planned.is_urgent) == (is_due, is_due)
+
+
+def test_successor_that_a_wrong_clock_has_dated_is_not_trusted_after_a_ban():
+    vault = VaultFacts(banned=day(1), successor_generated=day(365))
+    assert plan(facts(successor=Successor("new")), 2, vault=vault).step is NextStep.DISCARD
+
+
 def test_the_chain_makes_a_key_due_unless_the_issuer_has_no_better_one():
     host = facts(chain_days=50)
     assert plan(host, 19).state == "current"

@@ -264,6 +264,7 @@ def test_a_lying_host_logs_the_end_of_its_own_keys_only(rotated: RotationHost, s
         "may_be_issuer": False,
         "archived": None,
         "replaced": times.format_time(times.now()),
+        "replaced_on_controller": times.format_time(times.now()),
     }
     answers(rotated, "look", {"old": [old], "old_key_id": foreign})
     rotated.host.run("key_rotation", keys=rotated._rotation_keys(), state="announced")
