@@ -13,13 +13,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import f
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
+    read_host_variables,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.foreign_keys import Inventory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.host_retirement import run
+
+_LOCAL_CONNECTIONS = ("local", "ansible.builtin.local")
+_SSH_PORT = 22
 
 
 class ActionModule(LifecycleAction):
@@ -39,7 +44,20 @@ class ActionModule(LifecycleAction):
                 return []
             return self._read_declared(host)
 
-        return run(task, read_declared)
+        def may_be_same_machine(host: str) -> bool:
+            """Return whether a host's connection may lead to the machine on which the task runs."""
+            if evaluate(self._templar, self._variables, "ansible_connection") in _LOCAL_CONNECTIONS:
+                return True
+            return host in task.hosts and self._read_address(host) == self._read_address(task.host)
+
+        return run(task, Inventory(read_declared, may_be_same_machine))
+
+    def _read_address(self, host: str) -> tuple[str, str]:
+        """Return the address and SSH port of a host of the inventory."""
+        variables = read_host_variables(host, self._variables)
+        address = evaluate(self._templar, variables, "ansible_host") or host
+        port = evaluate(self._templar, variables, "ansible_port") or _SSH_PORT
+        return str(address).lower(), str(port)
 
     def _list_hosts_without_keys(self, own_host: str) -> set[str]:
         """Return the hosts of which the playbook already knows that they declare no keys."""

@@ -9,13 +9,10 @@ import os
 import re
 from collections.abc import Callable, Iterable
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import mounts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
 
 _MAX_PROBLEMS = 100
-_MAX_MOUNTINFO_BYTES = 1 << 24
-#: A line of mountinfo: two IDs, the device as major:minor, a root, the mount point, options, a dash, and the type.
-_MOUNTINFO_LINE = re.compile(r"[0-9]+ [0-9]+ ([0-9]+):([0-9]+) \S+ (\S+) .*? - (\S+) ")
 _KERNEL_FILE_SYSTEMS = frozenset(
     (
         "proc",
@@ -110,23 +107,6 @@ def _build_matcher(expressions: list[str]) -> Callable[[str], re.Match[str] | No
 
 def read_mounts() -> tuple[frozenset[int], dict[str, int]]:
     """Return the devices of the kernel's pseudo file systems, and the device at each mount point (proc(5))."""
-    files = untrusted_files.read_existing_files(["/proc/self/mountinfo"], _MAX_MOUNTINFO_BYTES, [])
-    mountinfo = b"".join(content for _path, content in files)
-
-    kernel_devices: set[int] = set()
-    device_by_mount_point: dict[str, int] = {}
-    for line in os.fsdecode(mountinfo).splitlines():
-        match = _MOUNTINFO_LINE.match(line)
-        if not match:
-            continue
-        major, minor, mount_point, file_system = match.groups()
-        device = os.makedev(int(major), int(minor))
-        device_by_mount_point[_decode_octal_escapes(mount_point)] = device
-        if file_system in _KERNEL_FILE_SYSTEMS:
-            kernel_devices.add(device)
-    return frozenset(kernel_devices), device_by_mount_point
-
-
-def _decode_octal_escapes(path: str) -> str:
-    """Decode the octal escapes that mountinfo uses for whitespace and backslashes in a path."""
-    return re.sub(r"\\([0-7]{3})", lambda escape: chr(int(escape.group(1), 8)), path)
+    table = mounts.read_table()
+    kernel_devices = frozenset(mount.device for mount in table if mount.file_system in _KERNEL_FILE_SYSTEMS)
+    return kernel_devices, {mount.point: mount.device for mount in table}

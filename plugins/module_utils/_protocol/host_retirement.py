@@ -42,5 +42,25 @@ class Row(TypedDict):
     old: list[OldKeyRow]
 
 
+#: The kinds of storage: the host's own system volumes, a network or cluster file system, and any other mount.
+SYSTEM_VOLUME = "system"
+NETWORK_SHARE = "network"
+OTHER_VOLUME = "other"
+
+
+class StorageRequest(TypedDict):
+    """The key files whose storage is in question."""
+
+    paths: list[str]
+
+
+class StorageReply(TypedDict):
+    """The machine's own name, and the kind of storage of each path."""
+
+    hostname: str
+    kinds: dict[str, str]
+
+
+INSPECT_STORAGE: Step[StorageRequest, StorageReply, None] = Step("inspect_storage")
 CHECK_VAULT: Step[None, None, None] = Step("check_vault")
 REMOVE_STATE: Step[None, None, None] = Step("remove_state")

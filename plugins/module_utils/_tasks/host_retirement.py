@@ -10,6 +10,7 @@ import os
 import re
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import mounts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
@@ -39,10 +40,13 @@ _STATE_FILE_NAME = re.compile(r"[0-9a-f]{16,64}(\.[a-z]+)?|[0-9a-f]+-[0-9a-f]{8}
 _REQUESTER_FILES = ("requester.key", "requester.pem")
 
 
-def run(task: HostTask[protocol.Options]) -> FlowResult[None, None]:
+def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.StorageReply | None, None]:
     """Remove this collection's state files from a retired host, and warn about any other files that remain."""
     if task.step == protocol.CHECK_VAULT.name:  # _vault_match.py has already done this step's work
         return FlowResult(False, [])
+    if task.step == protocol.INSPECT_STORAGE.name:
+        kinds = mounts.classify(task.read_relay(protocol.INSPECT_STORAGE)["paths"])
+        return FlowResult(False, [], relay=protocol.StorageReply(hostname=os.uname().nodename, kinds=kinds))
 
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
     candidates = [os.path.join(state_dir, name) for name in _DIRECTORIES]

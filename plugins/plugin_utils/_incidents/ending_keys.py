@@ -72,7 +72,7 @@ def classify(
     key_ids = {host.name: _list_keys(vault, host, certificates[host.name], leaving) for host in hosts}
     evidence = KeyEvidence(vault, set().union(*key_ids.values()), survey.archives)
     hsm_identities = {key_id: key.identity for host in hosts for key_id, key in host.on_shared_hsms.items()}
-    dependants = holders.find_dependants(evidence, inventory, leaving, hsm_identities)
+    others = holders.find_holders(evidence, inventory, leaving, hsm_identities)
     rotations = {(rotation.host, rotation.key_id) for rotation in evidence.replacements}
     past = _Past(certificates, rotations, key_movements.read(vault, names))
 
@@ -80,8 +80,8 @@ def classify(
     for host in hosts:
         reasons = _explain_outliving(vault, survey, host, key_ids[host.name], past)
         for key_id in key_ids[host.name]:
-            if dependants[key_id]:
-                reasons[key_id] = _explain_sharing(dependants[key_id], inventory)
+            if others[key_id]:
+                reasons[key_id] = _explain_sharing(frozenset(others[key_id]), inventory)
         classified[host.name] = EndingKeys(frozenset(key_ids[host.name] - reasons.keys()), reasons)
     return classified
 

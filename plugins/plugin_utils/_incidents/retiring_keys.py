@@ -53,6 +53,11 @@ class KeyToRemove:
     declared: ObservedKey
     is_waived: bool
 
+    @property
+    def is_part_of_item(self) -> bool:
+        """Whether it is the declared key, its successor or a predecessor, and not just a copy of that key."""
+        return self.key.path == self.declared.path or self.key.key_id != self.declared.key_id
+
     def is_kept_predecessor(self, kept: Collection[str]) -> bool:
         """Return whether this is an old key of one of these items, and its loss is not accepted."""
         is_predecessor = self.key.key_id is not None and self.key.key_id[:16] in self.key.path

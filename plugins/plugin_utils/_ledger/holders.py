@@ -5,14 +5,13 @@
 """Answer which hosts have or had some keys, from what key_evidence.py gathers. holdings.py answers by host.
 
 Only a proof may select a key for a ban or a revocation. A claim suffices to keep a key or a certificate, to wait for a
-host, or to search it. The questions about claims differ, because a wrong answer has different consequences:
+host, or to search it.
 
-    question           a host that counts ...          outside the inventory   compromised
-    find_token_users   keeps a key on its token        counts                  does not count
-    find_dependants    keeps a certificate valid       counts                  does not count
-    find_sharers       takes part in a key's rotation  does not count          counts
+``find_holders`` answers who holds a key today, in files and on tokens. Removals and revocations ask it, and whatever
+concerns only tokens asks ``find_token_users``, which is its part about tokens. Neither counts a retired or compromised
+host. Both count one that the inventory lacks, because it may be renamed, or belong to another inventory.
 
-A retired host counts in none of them. One that the inventory lacks may be renamed, or belong to another inventory.
+``find_sharers`` answers for whom a rotation waits. That includes compromised hosts, but only those of the inventory.
 """
 
 from __future__ import annotations
@@ -39,6 +38,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evide
     TokenEvidence,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class Holding:
+    """How a host holds a key. If only its certificate shows that it does, it has neither files nor a token."""
+
+    files: frozenset[str] = frozenset()
+    is_on_token: bool = False
+
+    def has_file(self, path: str) -> bool:
+        """Return whether the host has the key at this path, or as the successor of the key there."""
+        return any(_is_same_item(file, path) for file in self.files)
 
 
 @dataclass(frozen=True)
@@ -144,24 +155,87 @@ def _select_unrecorded(keys: Collection[tuple[str, str]], journal: TokenKeys) ->
     return {key_id for location, key_id in keys if location in unrecorded}
 
 
-def find_dependants(
+def find_holders(
     evidence: KeyEvidence, inventory_hosts: Collection[str], leaving: Collection[str], hsm_identities: Mapping[str, str]
-) -> dict[str, frozenset[str]]:
-    """Return, by key ID, the hosts in service that should have the archived key, or still use a certificate for it.
+) -> dict[str, dict[str, Holding]]:
+    """Return, by key ID and host, how the hosts in service hold the key.
 
     Args:
         leaving: The hosts that do not count.
         hsm_identities: By ID, the identity of each key on a shared HSM, which a host can give up without a rotation.
     """
-    candidates = {proof.host for proof in evidence.archive_proofs}.union(inventory_hosts, evidence.certified)
+    token_users_by_key = find_token_users(evidence, inventory_hosts)
+    candidates = {proof.host for proof in evidence.proofs}.union(inventory_hosts, evidence.certified)
     hosts = evidence.read_in_service(candidates.difference(leaving))
-    certified = {name: set(evidence.certified.get(name, ())) - host.replacements.keys() for name, host in hosts.items()}
+    certified = _find_certified(evidence, hosts, hsm_identities)
+    locations = _find_locations(evidence, hosts, certified)
 
+    found: dict[str, dict[str, Holding]] = {}
+    for key_id in evidence.key_ids:
+        on_token = token_users_by_key[key_id].difference(leaving)
+        names = on_token.union(certified[key_id], locations[key_id])
+        found[key_id] = {}
+        for name in names:
+            files = [path for path in locations[key_id].get(name, ()) if not token_users.can_be_shared(path)]
+            found[key_id][name] = Holding(frozenset(files), is_on_token=name in on_token)
+    return found
+
+
+def _find_certified(
+    evidence: KeyEvidence, hosts: Mapping[str, HostEvidence], hsm_identities: Mapping[str, str]
+) -> dict[str, frozenset[str]]:
+    """Return, by key ID, those of the hosts that have had a certificate for it, and have not moved on to another."""
+    certified = {name: set(evidence.certified.get(name, ())) - host.replacements.keys() for name, host in hosts.items()}
     on_hsms = [name for name, key_ids in certified.items() if not key_ids.isdisjoint(hsm_identities)]
     for name, journal in evidence.read_journals(on_hsms).items():
         certified[name] -= {key_id for key_id, identity in hsm_identities.items() if journal.has_given_up(identity)}
-    needed = {name: certified[name].union(host.expected.values()) for name, host in hosts.items()}
-    return _group_by_key(evidence, needed)
+    return _group_by_key(evidence, certified)
+
+
+def _find_locations(
+    evidence: KeyEvidence, hosts: Mapping[str, HostEvidence], certified: Mapping[str, frozenset[str]]
+) -> dict[str, dict[str, set[str]]]:
+    """Return, by key ID and host, where a host should have the archived key, or has the key in a file."""
+    notes = _list_registered_files(evidence, hosts)
+    for name, host in hosts.items():
+        notes += [(key_id, name, location) for location, key_id in host.expected.items()]
+    for name, observed in evidence.read_observed(set().union(*certified.values())).items():
+        for location, key_id in observed.items():
+            if name in certified.get(key_id, ()):
+                notes.append((key_id, name, location))
+
+    locations: dict[str, dict[str, set[str]]] = {key_id: {} for key_id in evidence.key_ids}
+    for key_id, name, location in notes:
+        if key_id in locations:
+            locations[key_id].setdefault(name, set()).add(location)
+    return locations
+
+
+def _list_registered_files(evidence: KeyEvidence, hosts: Mapping[str, HostEvidence]) -> list[tuple[str, str, str]]:
+    """Return the key ID, host and path of each signing key that one of the hosts has registered, and still has."""
+    proofs = []
+    for proof in evidence.register_proofs:
+        host = hosts.get(proof.host)
+        if host is None or token_users.can_be_shared(proof.location):
+            continue
+        # No later note withdraws an entry of the register, so it does not count after a rebuild or a rotation.
+        is_outdated = host.state.is_rebuilt and evidence.registered_at[proof.key_id] < host.state.created
+        if not is_outdated and proof.key_id not in host.replacements:
+            proofs.append(proof)
+    erased = evidence.read_erased({proof.host for proof in proofs})
+    return [(proof.key_id, proof.host, proof.location) for proof in proofs if proof.key_id not in erased[proof.host]]
+
+
+def select_known(evidence: KeyEvidence, host: str) -> frozenset[str]:
+    """Return the keys that a host has ever proven or claimed to have, whatever its state."""
+    known = set(select_proven(evidence, host))
+    known.update(evidence.certified.get(host, ()))
+    known.update(evidence.read_expected(host).values())
+    known.update(key_id for key_id, hosts in evidence.token_claimants.items() if host in hosts)
+    for replacement in evidence.replacements:
+        if replacement.host == host:
+            known.update((replacement.key_id, replacement.successor))
+    return frozenset(known.intersection(evidence.key_ids))
 
 
 def find_sharers(evidence: KeyEvidence, host: str, inventory_hosts: Collection[str]) -> dict[str, Sharers]:

@@ -22,7 +22,7 @@ from itertools import chain
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import key_movements, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     key_holders,
     key_notes,
@@ -112,8 +112,16 @@ class KeyEvidence:
     @cached_property
     def register_proofs(self) -> tuple[Proof, ...]:
         """The proofs in the signing register, which has only the first host of each key."""
-        entries = signing_register.read_proven(self._vault, self.key_ids)
-        return tuple(Proof(entry.key_id, entry.host, entry.place) for entry in entries)
+        return tuple(Proof(entry.key_id, entry.host, entry.place) for entry in self._register_entries)
+
+    @cached_property
+    def registered_at(self) -> Mapping[str, str]:
+        """By key ID, the time of its entry in the signing register."""
+        return {entry.key_id: entry.created for entry in self._register_entries}
+
+    @cached_property
+    def _register_entries(self) -> tuple[signing_register.SigningKey, ...]:
+        return tuple(signing_register.read_proven(self._vault, self.key_ids))
 
     @property
     def proofs(self) -> tuple[Proof, ...]:
@@ -166,6 +174,21 @@ class KeyEvidence:
         if self.archives:
             candidates.update(key_holders.find_candidates(self._vault, self.archives, inventory_hosts))
         return candidates
+
+    def read_expected(self, host: str) -> Mapping[str, str]:
+        """Return, by location, the IDs of the archived keys that a host should have, whatever its state."""
+        return location_notes.find_expected_by_host(self._vault, [host]).get(host, {})
+
+    def read_observed(self, hosts: Collection[str]) -> dict[str, Mapping[str, str]]:
+        """Return, by host and location, the ID of the key whose certificate a run last saw there."""
+        observed = observed_keys.read_all(self._vault, hosts) if hosts else {}
+        return {host: observed_keys.list_last_certified(keys) for host, keys in observed.items()}
+
+    def read_erased(self, hosts: Collection[str]) -> dict[str, frozenset[str]]:
+        """Return, by host, the keys that a run has erased there. Unless there is no host, the whole log is read."""
+        if not hosts:
+            return {}
+        return {host: moved.erased for host, moved in key_movements.read(self._vault, hosts).hosts.items()}
 
     def read_journals(self, hosts: Iterable[str]) -> dict[str, TokenKeys]:
         """Return the hosts' journals of their keys on tokens."""

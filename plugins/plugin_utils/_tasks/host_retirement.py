@@ -6,12 +6,13 @@
 
 1. The host's keys are those of keyops_keys with their successors and predecessors, and any file with a key that the
    vault records as the host's. Its other keys, such as sshd's, stay and are listed in the report. So do keys
-   on tokens that other hosts use (token_removal.py), and the keys of CAs (retiring_cas.py).
+   that other hosts hold (foreign_keys.py, token_removal.py), and the keys of CAs (retiring_cas.py).
 2. Each of the host's keys to which data may be encrypted, and each key that the host has ever archived, must be
    recoverable by the current agents, unless it is waived or written off. Otherwise nothing is changed.
 3. Certificates are revoked only for keys that are retired with the host (ending_keys.py, unseen_hosts.py).
 4. With ``record`` or ``finish``, the host is recorded as retired, so that no later run generates keys on it.
 5. With ``finish``, the host's state directory is removed, and the vault no longer expects any key on the host.
+   The directory stays if it may contain another host's receipts.
 
 Hosts that exist have a task each. One task retires all that have left the inventory, and searches the vault once.
 """
@@ -34,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
     compromise_report,
     ending_keys,
+    foreign_keys,
     host_keys,
     retiring_cas,
     retiring_keys,
@@ -78,6 +80,9 @@ class _Plan:
         unrecoverable: A line for each earlier key that the current agents cannot recover.
         volumes: A line for each LUKS volume that has a disk key.
         shared: By location, why a key stays on its token.
+        kept_files: The key files that stay for other hosts.
+        keeps_state: Whether the state directory stays, because it may be another host's.
+        missing: The declared locations at which the search has found no key.
         ca_keys: A line for each CA's key that stays.
         staying, omissions: The other keys on the host, and what its search has skipped.
     """
@@ -89,6 +94,9 @@ class _Plan:
     unrecoverable: list[str] = field(default_factory=list)
     volumes: list[str] = field(default_factory=list)
     shared: dict[str, token_removal.Obstacle] = field(default_factory=dict)
+    kept_files: list[foreign_keys.KeptFile] = field(default_factory=list)
+    keeps_state: bool = False
+    missing: list[str] = field(default_factory=list)
     ca_keys: list[str] = field(default_factory=list)
     staying: list[str] = field(default_factory=list)
     omissions: list[str] = field(default_factory=list)
@@ -100,7 +108,7 @@ class _CheckedHost:
     """A host whose retirement loses no key.
 
     Attributes:
-        spared: The IDs of the keys that do not end with it, because they are left to a CA or to a token's other users.
+        spared: The IDs of the keys that do not end with it, because they are left to a CA or to other hosts.
         outliving: By key ID, why a key is not removed.
     """
 
@@ -109,11 +117,12 @@ class _CheckedHost:
     outliving: Mapping[str, str]
 
 
-def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.ReadDeclared | None = None) -> TaskResult:
+def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventory | None = None) -> TaskResult:
     """Retire a host: check that no key would be lost, and return the keys to remove and the certificates to revoke.
 
-    ``read_declared`` gives a host's ``keyops_keys``. Without it, only the vault tells which keys hosts share.
+    Without ``inventory``, only the vault tells which keys hosts share.
     """
+    inventory = inventory or foreign_keys.Inventory()
     params = task.params
     hosts = named_hosts.parse(params["host"])
     if not hosts or (len(hosts) > 1 and params["found"] is not None):
@@ -138,12 +147,12 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
         task.call(protocol.CHECK_VAULT, None, found=None)
         known_heads.require_current(task.vault, refused="changed")
 
-    plan = _plan_hosts(task, survey, search, states, hosts, read_declared)  # 1, 2
+    plan = _plan_hosts(task, survey, search, states, hosts, inventory)  # 1, 2
     certificates = revocations.read_certificates(task.vault, survey, plan.ending, ())
     revoked = _record_revocations(task, certificates)  # 3
-    if revoked.to_revoke and read_declared:
+    if revoked.to_revoke and inventory.read_declared:
         staying = set(task.hosts).difference(states)
-        unseen_hosts.require_none(task.vault, survey, plan.locations, staying, read_declared)
+        unseen_hosts.require_none(task.vault, survey, plan.locations, staying, inventory.read_declared)
 
     changed = bool(revoked.newly_revoked)
     for host in hosts:
@@ -151,7 +160,7 @@ def run(task: ControllerTask[protocol.Options], read_declared: unseen_hosts.Read
             _record_host_state(task, host, host_states.RETIRED)
             changed = True
         if params["finish"]:  # 5
-            changed |= _remove_state(task, host)
+            changed |= _remove_state(task, host, keeps_directory=plan.keeps_state)
     return {
         "changed": changed,
         "results": [item.build_row() for item in plan.keys_to_remove],
@@ -176,18 +185,20 @@ def _plan_hosts(
     search: HostSurvey,
     states: _States,
     hosts: Sequence[str],
-    read_declared: unseen_hosts.ReadDeclared | None,
+    inventory: foreign_keys.Inventory,
 ) -> _Plan:
     """Check the hosts, decide which keys end with them, and record the certificates that the search has found."""
     plan = _Plan()
-    inventory = frozenset(task.hosts)
+    listed = frozenset(task.hosts)
     checked = {}
     for host, proven in proven_keys.find_proven(task.vault, survey.archives, hosts).items():
-        declared = read_declared(host) if read_declared and host in inventory else None
-        checked[host] = _plan_removal(task, survey, search, states, host, proven, declared or (), plan)
+        declared = inventory.read_declared(host) if inventory.read_declared and host in listed else None
+        ownership = foreign_keys.Ownership(task, survey.archives, search, proven, states.keys(), inventory)
+        ownership.require_own_machine()
+        checked[host] = _plan_removal(task, survey, search, states, host, proven, declared or (), ownership, plan)
 
     retiring = [item.retiring for item in checked.values()]
-    for host, keys in ending_keys.classify(task.vault, survey, retiring, inventory, states.keys()).items():
+    for host, keys in ending_keys.classify(task.vault, survey, retiring, listed, states.keys()).items():
         ending = keys.ending - checked[host].spared
         plan.ending.update(ending)
         plan.outliving.update(keys.outliving)
@@ -208,6 +219,7 @@ def _plan_removal(
     host: str,
     proven: frozenset[str],
     declared: Sequence[Declaration],
+    ownership: foreign_keys.Ownership,
     plan: _Plan,
 ) -> _CheckedHost:
     """Check that a host's retirement loses no key, and add to the plan what is removed and what stays.
@@ -235,6 +247,8 @@ def _plan_removal(
     cas = retiring_cas.divide(task.vault, keys_to_remove, declared, task.is_issuer)
     ca_ids = {str(item.key.key_id) for item in cas.kept}
     keys_to_remove = [item for item in cas.to_remove if item.key.path not in shared]
+    kept_files = ownership.find_kept_files(keys_to_remove)
+    keys_to_remove = [item for item in keys_to_remove if item.key.path not in kept_files]
     unrecoverable = retiring_keys.list_unrecoverable(survey, proven - present)
     if params["found"] is not None:
         # Once the retirement is recorded, the keys that were removed have passed this check, or were waived.
@@ -245,6 +259,9 @@ def _plan_removal(
 
     plan.keys_to_remove += keys_to_remove
     plan.shared.update(shared)
+    plan.kept_files += kept_files.values()
+    plan.keeps_state |= bool(kept_files) or ownership.has_foreign_receipts()
+    plan.missing += [key.path for key in search.absent]
     plan.staying += selection.staying
     plan.omissions += selection.omissions
     plan.ca_keys += [retiring_cas.explain_kept(item) for item in cas.kept if item.key.path not in shared]
@@ -256,6 +273,9 @@ def _plan_removal(
     left_to_sharers = {obstacle.key_id for path, obstacle in shared.items() if declarations.select_own(path)}
     outliving = dict.fromkeys(ca_ids, retiring_cas.OUTLIVING)
     outliving.update({obstacle.key_id: obstacle.explain_certificates() for obstacle in shared.values()})
+    for file in kept_files.values():
+        left_to_sharers.add(file.key_id)
+        outliving[file.key_id] = f"the key stays for {token_removal.format_hosts(file.users)}"
     return _CheckedHost(retiring, ca_ids | left_to_sharers, outliving)
 
 
@@ -280,9 +300,14 @@ def _format_report(
 ) -> list[str]:
     outliving = {key_id: reason for key_id, reason in plan.outliving.items() if key_id not in plan.ending}
     removed_paths = [item.key.path for item in plan.keys_to_remove]
+    left_to_others = [shared.explain_leaving() for shared in plan.shared.values()]
+    left_to_others += [file.explain(task.hosts) for file in plan.kept_files]
+    if plan.keeps_state:
+        left_to_others.append("The state directory stays, because it may have the receipts of another host's keys")
     sections = [
         ("Would be removed" if task.check_mode else "Removed", removed_paths),
-        ("Not removed, because other hosts use them", [shared.explain_leaving() for shared in plan.shared.values()]),
+        ("Not removed, because other hosts use them", left_to_others),
+        ("Not found, so not destroyed by this run", plan.missing),
         ("Not removed, because they are keys of CAs", plan.ca_keys),
         ("Other keys, which stay on the host", plan.staying),
         ("LUKS volumes, whose keyslots are left alone", plan.volumes),
@@ -381,13 +406,13 @@ def _list_certificates_left_valid(vault: Vault, survey: Survey, reasons: Mapping
     return lines
 
 
-def _remove_state(task: ControllerTask[protocol.Options], host: str) -> bool:
+def _remove_state(task: ControllerTask[protocol.Options], host: str, keeps_directory: bool) -> bool:
     """Remove this collection's state directory from a retired host, and return whether the host has changed.
 
     The central archive also stops expecting any keys on the host.
     """
     changed = False
-    if task.params["found"] is not None:
+    if task.params["found"] is not None and not keeps_directory:
         reply = task.call(protocol.REMOVE_STATE, None, found=None)
         changed = reply.changed
         for warning in reply.warnings:

@@ -24,6 +24,7 @@ class World:
     Attributes:
         hosts: The hosts in the inventory, except the CA's and the mesh's.
         machines: Every host that exists, in the inventory or not.
+        stale_entries: By the name of a host whose machine is switched off, the host that has taken over its address.
         variables: Further variables of the group ``all``.
         controller: The name of the controller from which the operators work.
         desk: The operators' working directory.
@@ -52,6 +53,7 @@ class World:
         self.office = Office(directory / "people", directory / "vault/letters", self.authority)
         self.hosts: list[Host] = []
         self.machines: list[Host] = []
+        self.stale_entries: dict[str, Host] = {}
         self.variables: dict = {}
         self.controller = "first"
         self.desk = directory / "desk"
@@ -123,6 +125,9 @@ class World:
         """Return the current inventory, and which of its hosts answer."""
         hosts = {host.name: host.build_variables() for host in self.list_all_hosts()}
         unreachable = {host.name for host in self.list_all_hosts() if not host.is_reachable}
+        for name, host in self.stale_entries.items():
+            hosts[name] = host.build_variables()
+            hosts[name]["ansible_host"] = hosts[host.name]["ansible_host"] = host.name
         authority = {"key": str(self.authority.key_path), "certificate": str(self.authority.certificate_path)}
         if self.ca_token:
             authority.update(key=self.ca_token.locate("ca"), key_pin=token_reader.PIN)

@@ -60,6 +60,7 @@ ALL = (
     incidents.check_stolen_keys_stay_unused,
     incidents.check_revocations_last,
     incidents.check_retirement,
+    incidents.check_retirement_spares_other_machines,
     departures.check_departure,
     departures.check_former_employees_get_nothing,
     departures.check_keys_keep_their_owner,

@@ -161,3 +161,18 @@ def check_retirement(step: Transition) -> Iterator[str]:
         yield "4: a retirement spares a person's key"
     if newly_revoked:
         yield "4: a retirement revokes only its own certificates"
+
+
+def check_retirement_spares_other_machines(step: Transition) -> Iterator[str]:
+    """Require that ``retire_host`` removes no key or receipt from the machine that has taken over a host's address."""
+    if step.run.playbook != "retire_host" or step.is_mistyped:
+        return
+    removed = step.before.files.keys() - step.after.files.keys()
+    for name, host in step.world.stale_entries.items():
+        for copy in step.before.copies:
+            if copy.host is host and not step.before.vault.has(f"freezes/ban/{copy.key.key_id}"):
+                detail = f"the retirement of {name} has removed {copy.key.name} from {host.name}"
+                require(copy.path not in removed, "4: wrong machine", detail)
+        has_lost_receipts = any(path.startswith(f"{host.disk}/state/receipts/") for path in removed)
+        require(not has_lost_receipts, "4: wrong machine", f"{host.name} has lost its receipts")
+        yield f"4: a retirement that {'ends' if step.outcome.succeeded else 'fails'} on another machine spares its keys"

@@ -140,6 +140,35 @@ def replace_host(simulation: Simulation, choices: Choices) -> None:
         begin_retirement(simulation, old_host, manner)
 
 
+@step("hosts", weight=1)
+def take_over_address(simulation: Simulation, choices: Choices) -> None:
+    """Give a host's address to a new machine with the same items, and retire the old name, which now leads there.
+
+    The new machine has its own keys, or a copy of one. If that retirement fails, the old host is retired as gone.
+    """
+    world = simulation.world
+    in_service = [host for host in world.hosts if host.name not in simulation.unfinished and not host.token]
+    old_host = choices.one("host", [host for host in in_service if host.list_copyable_keys()])
+    names = old_host.list_copyable_keys()
+    copied = choices.maybe("copied", names, 0.3)
+    manner = Manner.choose(choices)
+    new_host = world.add_host(*(name for name in names if name != copied))
+    if copied:
+        new_host.copy_key(old_host, copied)
+    if not simulation.run(Run("provision", limit=new_host.name)).succeeded:
+        return
+
+    old_host.is_out_of_service = True
+    world.hosts.remove(old_host)
+    world.stale_entries[old_host.name] = new_host
+    variables = {"keyops_host": old_host.name, "keyops_reason": "replaced"}
+    outcome = simulation.run(Run("retire_host", variables), manner)
+    del world.stale_entries[old_host.name]
+    old_host.install()
+    if not outcome.succeeded or manner.fault:
+        _begin(simulation, old_host.name, Run("retire_host", {**variables, "keyops_host_is_gone": True}), Manner())
+
+
 def begin_retirement(simulation: Simulation, host: Host, manner: Manner) -> None:
     """Run ``retire_host`` for a host that another has replaced."""
     host.is_out_of_service = True

@@ -115,6 +115,21 @@ def test_the_journal_overrides_older_notes_in_any_spelling(vault: CountingVault)
     assert find_users(vault, key_id) == set()
 
 
+def test_a_user_of_a_token_is_a_holder_without_a_certificate(vault: CountingVault) -> None:
+    key_id = register(vault, certified_on=("web1",))
+    token_users.record(vault, "unlisted", {URI: key_id})
+    found = holders.find_holders(KeyEvidence(vault, [key_id]), ["web1"], ["web1"], {})
+    assert found == {key_id: {"unlisted": holders.Holding(is_on_token=True)}}
+
+
+def test_the_host_that_registered_a_key_file_holds_it_until_it_rotates(vault: CountingVault) -> None:
+    key_id = register(vault, "/www.key")
+    found = holders.find_holders(KeyEvidence(vault, [key_id]), [], [], {})
+    assert found == {key_id: {"web1": holders.Holding(frozenset({"/www.key"}))}}
+    rotate(vault, "web1", key_id)
+    assert holders.find_holders(KeyEvidence(vault, [key_id]), [], [], {}) == {key_id: {}}
+
+
 def test_a_key_file_has_no_token_users(vault: CountingVault) -> None:
     assert find_users(vault, register(vault, "/www.key", ("web1", "web2"))) == set()
 
@@ -156,8 +171,8 @@ def test_a_certificate_is_needed_until_its_host_gives_the_key_up(vault: Counting
     evidence = KeyEvidence(vault, [key_id])
 
     on_hsm = {key_id: KeyLocation.parse(URI).identity}
-    assert holders.find_dependants(evidence, ["web1"], ["web1"], on_hsm) == {key_id: {"unlisted"}}
-    assert holders.find_dependants(evidence, ["web1"], ["web1"], {}) == {key_id: {"unlisted", "left"}}
+    assert set(holders.find_holders(evidence, ["web1"], ["web1"], on_hsm)[key_id]) == {"unlisted"}
+    assert set(holders.find_holders(evidence, ["web1"], ["web1"], {})[key_id]) == {"unlisted", "left"}
     assert holders.list_past_users(evidence) == {"web1", "unlisted", "rotated", "left", "retired"}
 
 
