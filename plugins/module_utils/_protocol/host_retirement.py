@@ -33,6 +33,8 @@ class OldKeyRow(TypedDict):
     key_id: str | None
     retire: bool
     expendable: bool
+    #: The hosts in service that hold the key too, but not in this file or on a token that could be this one.
+    _other_holders: list[str]
 
 
 class Row(TypedDict):

@@ -134,6 +134,10 @@ class Ownership:
             f"be reached, wipe that, and {repeat}"
         )
 
+    def list_other_holders(self, item: KeyToRemove) -> tuple[str, ...]:
+        """Return the hosts that stay in service and hold a key that was found, sorted."""
+        return tuple(sorted(self._others[str(item.key.key_id)]))
+
     def has_foreign_receipts(self) -> bool:
         """Return whether the state directory has the receipt of a key that was found, and is only another host's."""
         return any(key.receipt and self._is_foreign(key.key_id) for key in self._search.keys)
@@ -182,7 +186,7 @@ class Ownership:
         users = set()
         for key_id in filter(None, (item.key.key_id, item.declared.key_id)):
             for host, holding in self._others[key_id].items():
-                if holding.files or not holding.is_on_token:
+                if holding.files or holding.is_unlocated:
                     users.add(host)
         return users
 
@@ -192,8 +196,10 @@ class Ownership:
         Any of its keys counts, because a host does not learn at once that another has rotated a shared file.
         """
         users = set()
-        for holding_by_host in self._others.values():
+        for key_id, holding_by_host in self._others.items():
             for host, holding in holding_by_host.items():
+                if holding.is_unlocated and key_id != item.key.key_id:
+                    continue
                 if holding.has_file(item.key.path) or (item.is_part_of_item and holding.has_file(item.declared.path)):
                     users.add(host)
         if item.is_part_of_item and item.declared.key_id:

@@ -47,11 +47,13 @@ class KeyToRemove:
     Attributes:
         declared: The key of keyops_keys whose options apply to it, or the key itself if there is none.
         is_waived: Whether ``destroy_unarchived`` allows its removal even if it cannot be recovered.
+        other_holders: The hosts in service that hold the key too, and do not need this copy.
     """
 
     key: ObservedKey
     declared: ObservedKey
     is_waived: bool
+    other_holders: tuple[str, ...] = ()
 
     @property
     def is_part_of_item(self) -> bool:
@@ -79,7 +81,13 @@ class KeyToRemove:
             location = age_locations.locate(location, self.key.key_id)
         elif self.key.belongs_to == self.declared.path or KeyLocation.parse(location).needs_pin:
             location = KeyLocation.parse(location).kind.with_access_of(location, self.declared.path)
-        old = OldKeyRow(key=location, key_id=self.key.key_id, retire=True, expendable=self.is_waived)
+        old = OldKeyRow(
+            key=location,
+            key_id=self.key.key_id,
+            retire=True,
+            expendable=self.is_waived,
+            _other_holders=list(self.other_holders),
+        )
         return {"key": self.declared.path, "old": [old]}
 
 

@@ -42,14 +42,19 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class Holding:
-    """How a host holds a key. If only its certificate shows that it does, it has neither files nor a token."""
+    """How a host holds a key. One that has erased the key, and may have moved it, only needs its certificate.
+
+    Attributes:
+        is_unlocated: Only the host's certificate shows that it has the key, which may thus be in any file.
+    """
 
     files: frozenset[str] = frozenset()
     is_on_token: bool = False
+    is_unlocated: bool = False
 
     def has_file(self, path: str) -> bool:
-        """Return whether the host has the key at this path, or as the successor of the key there."""
-        return any(_is_same_item(file, path) for file in self.files)
+        """Return whether the host may have the key at this path, or as the successor of the key there."""
+        return self.is_unlocated or any(_is_same_item(file, path) for file in self.files)
 
 
 @dataclass(frozen=True)
@@ -170,6 +175,11 @@ def find_holders(
     certified = _find_certified(evidence, hosts, hsm_identities)
     locations = _find_locations(evidence, hosts, certified)
 
+    unlocated = {
+        key_id: names.difference(locations[key_id], token_users_by_key[key_id]) for key_id, names in certified.items()
+    }
+    erased = evidence.read_erased(set().union(*unlocated.values()))
+
     found: dict[str, dict[str, Holding]] = {}
     for key_id in evidence.key_ids:
         on_token = token_users_by_key[key_id].difference(leaving)
@@ -177,7 +187,8 @@ def find_holders(
         found[key_id] = {}
         for name in names:
             files = [path for path in locations[key_id].get(name, ()) if not token_users.can_be_shared(path)]
-            found[key_id][name] = Holding(frozenset(files), is_on_token=name in on_token)
+            is_unlocated = name in unlocated[key_id] and key_id not in erased[name]
+            found[key_id][name] = Holding(frozenset(files), name in on_token, is_unlocated)
     return found
 
 

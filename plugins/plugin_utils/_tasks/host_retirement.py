@@ -257,7 +257,7 @@ def _plan_removal(
             task.vault, params["recovery_groups"], keys_to_remove, selection.obstacles, blocking
         )
 
-    plan.keys_to_remove += keys_to_remove
+    plan.keys_to_remove += [replace(item, other_holders=ownership.list_other_holders(item)) for item in keys_to_remove]
     plan.shared.update(shared)
     plan.kept_files += kept_files.values()
     plan.keeps_state |= bool(kept_files) or ownership.has_foreign_receipts()
