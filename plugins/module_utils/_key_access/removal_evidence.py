@@ -77,9 +77,14 @@ class ProvenSuccessor(RemovalEvidence):
 
 @dataclass(frozen=True)
 class RetiredHolder(RemovalEvidence):
-    """The vault records this host as retired, and its retirement has found no other holder that needs this copy."""
+    """The vault records this host as retired, and its retirement has found no other holder that needs this copy.
+
+    Attributes:
+        other_holders: The hosts in service that hold the key too, each of which has a separate copy.
+    """
 
     host: str
+    other_holders: tuple[str, ...]
 
 
 @dataclass(frozen=True)

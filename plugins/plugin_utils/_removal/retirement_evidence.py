@@ -28,8 +28,12 @@ def collect(host: ManagedHost, rows: Sequence[Row], waived: Collection[str]) -> 
             key's own item (_incidents/retiring_cas.py).
     """
     key_ids = {}
+    other_holders = {}
     for row in rows:
-        key_ids.update({old["key"]: old["key_id"] for old in row["old"] if old["key_id"]})
+        for old in row["old"]:
+            if old["key_id"]:
+                key_ids[old["key"]] = old["key_id"]
+                other_holders[old["key"]] = tuple(old["_other_holders"])
     bans = {ban.key_id: ban for ban in derived_removals.find_bans(host.vault, set(key_ids.values()), stolen=())}
     # Check mode predicts the removal before the retirement is recorded.
     is_retired = host.check_mode or standing.read_hosts(host.vault, [host.name])[host.name].is_retired
@@ -42,6 +46,6 @@ def collect(host: ManagedHost, rows: Sequence[Row], waived: Collection[str]) -> 
         if location in waived:
             evidence.append(OperatorRequest(key_id, location))
         if is_retired:
-            evidence.append(RetiredHolder(key_id, host.name))
+            evidence.append(RetiredHolder(key_id, host.name, other_holders[location]))
         removals[location] = DerivedRemoval(key_id, tuple(evidence))
     return removals

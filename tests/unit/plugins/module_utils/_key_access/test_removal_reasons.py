@@ -33,7 +33,7 @@ RELAYED = {
     facts.RecoverableArchive(KEY, SEALED, ("anna", "ben")): [Reason.RECOVERABLE] * 3,
     facts.VerifiedExport(KEY, "/a.p12"): [Reason.COPY_REMAINS] * 3,
     facts.ProvenSuccessor(KEY, OTHER): [None, Reason.SUPERSEDED, None],
-    facts.RetiredHolder(KEY, "web1"): [None, Reason.SUPERSEDED, None],
+    facts.RetiredHolder(KEY, "web1", ("web2",)): [None, Reason.SUPERSEDED, None],
     facts.UnusedSuccessor(KEY, "/a.key.next"): [Reason.NEVER_USED] * 3,
 }
 REASONS = {

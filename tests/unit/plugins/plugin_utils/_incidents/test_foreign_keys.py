@@ -123,12 +123,13 @@ def test_a_file_at_the_same_path_is_separate_only_on_another_machines_system_vol
 
 @pytest.mark.parametrize(("file_system", "stays"), [("ext4", False), ("nfs4", True)])
 def test_a_file_that_another_host_has_at_another_path_stays_only_on_a_share(site, second, mount, file_system, stays):
-    item = add_certified_key(site)
+    item = add_certified_key(site, "key_agreement")
     copies = {option: shutil.copy(item[option], second.folder) for option in ("key", "certificate")}
     provision(site, second, {**item, **copies})
     mount(file_system)
-    site.retire()
+    rows = site.retire()["results"]
     assert Path(item["key"]).exists() == stays
+    assert [row["old"][0]["_other_holders"] for row in rows] == ([] if stays else [["mail2"]])
 
 
 def test_a_signing_key_without_a_certificate_stays_for_a_host_that_declares_it(site, second, monkeypatch):
