@@ -22,12 +22,10 @@ from collections.abc import Callable, Collection, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, HostError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.retiring_keys import KeyToRemove
@@ -36,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ho
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.holders import Holding
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives, KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import format_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 @dataclass(frozen=True)
@@ -48,6 +47,24 @@ class Inventory:
 
     read_declared: ReadDeclared | None = None
     may_be_same_machine: Callable[[str], bool] = lambda _host: True
+
+
+@dataclass(frozen=True)
+class Retirement:
+    """What a retirement can ask about other hosts.
+
+    Attributes:
+        hosts: All hosts of the inventory.
+        leaving: All hosts that the run retires.
+        inspect_storage: Asks the retiring host for the storage of some files.
+    """
+
+    vault: Vault
+    archives: Archives
+    hosts: Collection[str]
+    leaving: Collection[str]
+    inventory: Inventory
+    inspect_storage: Callable[[list[str]], protocol.StorageReply]
 
 
 @dataclass(frozen=True)
@@ -79,28 +96,18 @@ class KeptFile:
 class Ownership:
     """Whose keys the search of a retiring host has found."""
 
-    def __init__(
-        self,
-        task: ControllerTask[protocol.Options],
-        archives: Archives,
-        search: HostSurvey,
-        proven: Set[str],
-        leaving: Collection[str],
-        inventory: Inventory,
-    ) -> None:
-        """Read nothing yet. ``proven`` has the host's proven keys, and ``leaving`` all hosts that the run retires."""
-        self._task = task
+    def __init__(self, run: Retirement, search: HostSurvey, proven: Set[str]) -> None:
+        """Read nothing yet. ``proven`` has the IDs of the keys whose possession the host has proven."""
+        self._run = run
         self._search = search
         self._proven = proven
-        self._leaving = leaving
-        self._inventory = inventory
         self._found = {key.key_id for key in search.keys if key.key_id}
-        self._evidence = KeyEvidence(task.vault, sorted(self._found | proven), archives)
+        self._evidence = KeyEvidence(run.vault, sorted(self._found | proven), run.archives)
 
     @cached_property
     def _others(self) -> Mapping[str, Mapping[str, Holding]]:
         """By key ID, its holders that stay in service."""
-        return holders.find_holders(self._evidence, self._task.hosts, self._leaving, {})
+        return holders.find_holders(self._evidence, self._run.hosts, self._run.leaving, {})
 
     @cached_property
     def _own(self) -> frozenset[str]:
@@ -121,7 +128,7 @@ class Ownership:
         if not exclusive.isdisjoint(traces):
             return
         host = self._search.name
-        current = holders.find_holders(KeyEvidence(self._task.vault, exclusive), [host], (), {})
+        current = holders.find_holders(KeyEvidence(self._run.vault, exclusive), [host], (), {})
         if not any(host in holding for holding in current.values()):
             return
 
@@ -147,7 +154,7 @@ class Ownership:
         files = [item for item in keys if item.key.is_in_file]
         if not files:
             return {}
-        banned = standing.find_banned(self._task.vault, {str(item.key.key_id) for item in files})
+        banned = standing.find_banned(self._run.vault, {str(item.key.key_id) for item in files})
         files = [item for item in files if item.key.key_id not in banned]
         sharers = self._find_sharers(files)  # 2
 
@@ -169,7 +176,7 @@ class Ownership:
         if not paths:
             return {}
 
-        storage = self._inspect_storage(paths)
+        storage = self._run.inspect_storage(paths)
         sharers = {}
         for path in paths:
             users = at_same_path[path]
@@ -211,18 +218,18 @@ class Ownership:
         is_certified = any(key_id in key_ids for key_ids in self._evidence.certified.values())
         if is_certified or key_id in self._evidence.archives:
             return set()
-        declaring = host_keys.list_in_service(self._task.vault, self._declaring_hosts.get(path, ()))
-        registered = holdings.find_registered_keys(self._task.vault, declaring)
+        declaring = host_keys.list_in_service(self._run.vault, self._declaring_hosts.get(path, ()))
+        registered = holdings.find_registered_keys(self._run.vault, declaring)
         return {host for host in declaring if registered[host].get(path, key_id) == key_id}
 
     @cached_property
     def _declaring_hosts(self) -> Mapping[str, Set[str]]:
         """By location, the other hosts of the inventory that declare a key there."""
-        read_declared = self._inventory.read_declared
+        read_declared = self._run.inventory.read_declared
         if read_declared is None:
             return {}
         hosts: dict[str, set[str]] = {}
-        for host in set(self._task.hosts).difference(self._leaving):
+        for host in set(self._run.hosts).difference(self._run.leaving):
             for item in read_declared(host) or ():
                 if item.has_key and not item.is_absent:
                     hosts.setdefault(item.key, set()).add(host)
@@ -232,14 +239,4 @@ class Ownership:
         """Return whether the inventory or the machine's own name suggests that another host is this machine."""
         own_name = hostname.partition(".")[0]
         is_named_after_host = own_name == host.partition(".")[0] and own_name != self._search.name.partition(".")[0]
-        return is_named_after_host or self._inventory.may_be_same_machine(host)
-
-    def _inspect_storage(self, paths: list[str]) -> protocol.StorageReply:
-        if self._task.host != self._search.name:  # no file is then known to be a separate copy
-            return protocol.StorageReply(hostname="", kinds={})
-        storage = self._task.call(protocol.INSPECT_STORAGE, protocol.StorageRequest(paths=paths), found=None).relay
-        with explain_malformed_reply("its storage"):
-            is_complete = isinstance(storage, dict) and isinstance(storage.get("kinds"), dict)
-            if not is_complete or not isinstance(storage.get("hostname"), str):
-                raise FormatError("a member is missing")
-        return storage
+        return is_named_after_host or self._run.inventory.may_be_same_machine(host)

@@ -21,8 +21,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
+from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, HostError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -30,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
@@ -190,10 +192,12 @@ def _plan_hosts(
     """Check the hosts, decide which keys end with them, and record the certificates that the search has found."""
     plan = _Plan()
     listed = frozenset(task.hosts)
+    inspect_storage = partial(_inspect_storage, task)
+    retirement = foreign_keys.Retirement(task.vault, survey.archives, listed, states.keys(), inventory, inspect_storage)
     checked = {}
     for host, proven in proven_keys.find_proven(task.vault, survey.archives, hosts).items():
         declared = inventory.read_declared(host) if inventory.read_declared and host in listed else None
-        ownership = foreign_keys.Ownership(task, survey.archives, search, proven, states.keys(), inventory)
+        ownership = foreign_keys.Ownership(retirement, search, proven)
         ownership.require_own_machine()
         checked[host] = _plan_removal(task, survey, search, states, host, proven, declared or (), ownership, plan)
 
@@ -209,6 +213,18 @@ def _plan_hosts(
         plan.warnings += host_keys.warn_if_no_keys_known(task.vault, host, {*ending, *keys.outliving})
     key_notes.add_certificates(task.vault, host_keys.list_certificates(search, plan.ending))
     return plan
+
+
+def _inspect_storage(task: ControllerTask[protocol.Options], paths: list[str]) -> protocol.StorageReply:
+    """Ask the retiring host on which kind of storage its key files are."""
+    if task.host not in named_hosts.parse(task.params["host"]):  # no file is then known to be a separate copy
+        return protocol.StorageReply(hostname="", kinds={})
+    storage = task.call(protocol.INSPECT_STORAGE, protocol.StorageRequest(paths=paths), found=None).relay
+    with explain_malformed_reply("its storage"):
+        has_kinds = isinstance(storage, dict) and isinstance(storage.get("kinds"), dict)
+        if not has_kinds or not isinstance(storage.get("hostname"), str):
+            raise FormatError("a member is missing")
+    return storage
 
 
 def _plan_removal(

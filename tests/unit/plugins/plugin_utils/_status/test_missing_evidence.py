@@ -74,7 +74,8 @@ def test_the_ban_of_one_key_does_not_end_the_ca_beside_it(site):
     site.compromise(key_ids=[stolen])
     rows = []
     for item, key_id in zip(site.keys, (stolen, other)):
-        rows.append({"key": item["key"], "old": [{"key": item["key"], "key_id": key_id, "retire": True}]})
+        old = {"key": item["key"], "key_id": key_id, "retire": True, "_other_holders": []}
+        rows.append({"key": item["key"], "old": [old]})
     retirement = {"results": rows, "hosts": [site.host.name]}
     site.host.run("private_key", keys=retired_keys(rows, site.keys), _retirement=retirement)
     assert (site.has(stolen), site.has(other)) == (False, True)
