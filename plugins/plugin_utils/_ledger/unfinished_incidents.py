@@ -21,6 +21,7 @@ from collections.abc import Collection, Iterator, Mapping, Set
 from dataclasses import dataclass
 from itertools import chain
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     certificate_standing,
@@ -161,10 +162,22 @@ def _find_outliving(
     vault: Vault, archives: Archives, host_by_key: Mapping[str, str], hosts: Collection[str]
 ) -> set[str]:
     """Return the keys that may be in use after their host's retirement: shared, exported or removed earlier."""
-    dependants = holders.find_dependants(KeyEvidence(vault, host_by_key, archives), hosts, (), {})
+    shared = _find_shared(KeyEvidence(vault, host_by_key, archives), hosts)
     history = key_movements.read(vault, set(host_by_key.values()))
     outliving = set()
     for key_id, host in host_by_key.items():
-        if dependants[key_id] or key_id in history.exported or key_id in history.hosts[host].removed:
+        if key_id in shared or key_id in history.exported or key_id in history.hosts[host].removed:
             outliving.add(key_id)
     return outliving
+
+
+def _find_shared(evidence: KeyEvidence, hosts: Collection[str]) -> set[str]:
+    """Return the keys that a host in service holds."""
+    try:
+        holders_by_key = holders.find_holders(evidence, hosts, (), {})
+    except AlgorithmUnavailable:  # this controller cannot verify a proof, which must not fail a report
+        shared: set[str] = set()
+        for host in evidence.read_in_service(evidence.certified):
+            shared.update(evidence.certified[host])
+        return shared
+    return {key_id for key_id, found in holders_by_key.items() if found}

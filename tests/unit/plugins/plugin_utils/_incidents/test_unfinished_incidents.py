@@ -8,11 +8,14 @@ from __future__ import annotations
 
 import shutil
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from plays import story
 from rotation.removal_site import Site, advance_clock
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, departures, host_states
 
 
@@ -129,6 +132,14 @@ def test_certificate_of_a_retired_host_is_shown_until_its_revocation_is_recorded
     assert ("keyops_host_is_gone=true" in step) != is_listed
     site.retire(until="begin", revoked_by_hand=[serial])
     assert list_unfinished(site) == []
+
+
+def test_retired_hosts_certificate_is_shown_by_a_controller_that_cannot_verify_its_key(site):
+    _key_id, serial = add_certified_key(site)
+    site.retire(until="begin")
+    with mock.patch.object(signing_proof, "verify", side_effect=AlgorithmUnavailable("an old library")):
+        (step,) = list_unfinished(site)
+    assert serial in step
 
 
 def test_interrupted_retirement_is_shown_until_it_is_repeated(site):
