@@ -6,4 +6,4 @@ bugfixes:
     An expiry that only the vault shows (KL053) is ``medium``.
   - playbooks - if ``keyops_expected_heads`` cannot be evaluated, a controller that remembers heads from an earlier run warns and continues.
   - rotate - ``keyops_rotation is changed`` and ``keyops_rotation.instructions`` cover all passes of a run. An idle pass overwrote them.
-  - rotate - only warns of an absent card or token whose keys have nothing to renew.
+  - rotate - only warns of an absent card or token whose keys have no services and nothing to renew.

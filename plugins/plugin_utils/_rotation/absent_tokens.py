@@ -6,7 +6,7 @@
 
 The vault's last facts about a key stand in for its inspection. The absence stays a failure if they show work for the
 run, or cannot show that the key's certificate is current. It also does for a CA, whose CRL may be due
-(offline_cas.py), and for a shared HSM, whose other hosts wait for this one.
+(offline_cas.py), for a shared HSM, whose other hosts wait for this one, and for a key whose services need the token.
 """
 
 from __future__ import annotations
@@ -37,12 +37,19 @@ def skip_current_keys(state: RotationState) -> None:
         progress = state.progress.of(key)
         if progress.error is None or progress.error["class"] != TokenMissing.__name__:
             continue
-        if item["usage"] == "certificate_signing" or item["shared_hsm"] or _may_be_due(state, key):
+        if item["usage"] == "certificate_signing" or item["shared_hsm"]:
+            continue
+        if _has_services(state, key) or _may_be_due(state, key):
             continue
         warning = f"{state.host.name}: a key without a known reason for renewal is skipped: {progress.error['message']}"
         state.warnings.append(escape_controls(warning))
         progress.error = None
         state.progress.outdated = [other for other in state.progress.outdated if other != key]
+
+
+def _has_services(state: RotationState, key: str) -> bool:
+    served = state.items.served.get(key)
+    return served is not None and bool(served["reload"] or served["restart"])
 
 
 def _may_be_due(state: RotationState, key: str) -> bool:

@@ -264,7 +264,7 @@ def test_a_key_on_an_absent_token_is_not_searched_rather_than_lost(host):
 
 
 @pytest.mark.system
-def test_absent_card_fails_a_rotation_only_if_its_key_is_selected(host):
+def test_absent_card_fails_a_rotation_only_if_its_key_is_selected_or_served(host):
     item = host.declare("sign", "signature")
     (key_id,) = host.generate(item)
     host.unmount()
@@ -273,6 +273,7 @@ def test_absent_card_fails_a_rotation_only_if_its_key_is_selected(host):
     assert any("is skipped" in warning and "insert the card" in warning for warning in result["warnings"])
     for selection in ({"key_ids": [key_id]}, {"only": [item["key"]]}, {"before": "2020-01-01T00:00:00Z"}):
         assert host.run("rotated_keys", keys=[item], **selection)["failed"], selection
+    assert host.run("rotated_keys", keys=[{**item, "reload": ["signer"]}])["error_class"] == "TokenMissing"
 
 
 @pytest.mark.system
