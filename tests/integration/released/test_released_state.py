@@ -22,6 +22,7 @@ from agents import company
 from agents.post import Post
 from click.testing import CliRunner, Result
 from cryptography import x509
+from faults import outside
 from issuers import authorities
 from plays import story
 
@@ -262,6 +263,14 @@ def test_a_receipt_reveals_a_lost_key_without_the_vault(fleet: story.Scene) -> N
     key.unlink()
     with pytest.raises(KeyLost):
         host.run("private_key", keys=[{"key": str(key), "usage": "key_agreement", "algorithm": "ec-p256"}], vault=None)
+
+
+def test_the_status_shows_what_a_recorded_incident_still_lacks(fleet: story.Scene) -> None:
+    controller = fleet.machine("controller")
+    rows = controller.run("archive_status", recovery_groups=fleet.groups())["status"]["next"]
+    revocation, rebuilding = (row["command"] for row in rows if row["text"].startswith("Unfinished"))
+    assert f"keyops_compromised_keys={outside.key_id(fleet.folder / 'stolen/unrevoked.key')} " in revocation
+    assert "keyops_compromised_host=stolen " in rebuilding
 
 
 def test_a_ban_applies_on_another_host(fleet: story.Scene) -> None:
