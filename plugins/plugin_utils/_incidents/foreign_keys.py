@@ -141,9 +141,9 @@ class Ownership:
             f"be reached, wipe that, and {repeat}"
         )
 
-    def list_other_holders(self, item: KeyToRemove) -> tuple[str, ...]:
+    def list_other_holders(self, key_id: str) -> tuple[str, ...]:
         """Return the hosts that stay in service and hold a key that was found, sorted."""
-        return tuple(sorted(self._others[str(item.key.key_id)]))
+        return tuple(sorted(self._others[key_id]))
 
     def has_foreign_receipts(self) -> bool:
         """Return whether the state directory has the receipt of a key that was found, and is only another host's."""

@@ -273,7 +273,9 @@ def _plan_removal(
             task.vault, params["recovery_groups"], keys_to_remove, selection.obstacles, blocking
         )
 
-    plan.keys_to_remove += [replace(item, other_holders=ownership.list_other_holders(item)) for item in keys_to_remove]
+    for item in keys_to_remove:
+        other_holders = ownership.list_other_holders(str(item.key.key_id))
+        plan.keys_to_remove.append(replace(item, other_holders=other_holders))
     plan.shared.update(shared)
     plan.kept_files += kept_files.values()
     plan.keeps_state |= bool(kept_files) or ownership.has_foreign_receipts()
@@ -291,7 +293,8 @@ def _plan_removal(
     outliving.update({obstacle.key_id: obstacle.explain_certificates() for obstacle in shared.values()})
     for file in kept_files.values():
         left_to_sharers.add(file.key_id)
-        outliving[file.key_id] = f"the key stays for {token_removal.format_hosts(file.users)}"
+        if not ownership.list_other_holders(file.key_id):  # otherwise ending_keys.py gives the reason
+            outliving[file.key_id] = f"the key stays for {token_removal.format_hosts(file.users)}"
     return _CheckedHost(retiring, ca_ids | left_to_sharers, outliving)
 
 
