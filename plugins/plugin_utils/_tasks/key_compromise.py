@@ -329,7 +329,7 @@ def _isolate_host(
     host_keys.require_known_host(host, task.hosts, bool(key_ids or previous.state), "host")
     if is_rebuilt:
         state = host_states.REBUILT
-        undecided = _list_undecided_keys(task, key_ids | named_key_ids)
+        undecided = _list_undecided_keys(task, survey, key_ids | named_key_ids)
         if undecided:
             raise OptionError(f"rebuilt: {compromise_steps.explain_undecided(undecided)}")
         _ban_keys(task, key_ids, key_ids)  # an interrupted run may not have banned them
@@ -347,15 +347,16 @@ def _isolate_host(
     return key_ids, changed
 
 
-def _list_undecided_keys(task: ControllerTask[protocol.Options], key_ids: set[str]) -> list[str]:
+def _list_undecided_keys(task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str]) -> list[str]:
     """Return the IDs of the keys that the operator must still declare as stolen or not.
 
-    The compromised host had certificates for these keys, but never proved that it has the private keys.
+    The compromised host had these keys on a token, or had their certificates, but never proved their possession.
     """
     host = task.params["host"]
     if not host or standing.read_host(task.vault, host).is_rebuilt:
         return []
     claimed = {certificate.key_id for certificate in holdings.list_certificates(task.vault, host)}
+    claimed |= proven_keys.list_claimed_on_tokens(task.vault, survey.archives, host)
     claimed -= {*key_ids, *task.params["spared"]}
     return sorted(claimed - standing.find_banned(task.vault, claimed))
 
@@ -461,7 +462,7 @@ def _list_remaining_steps(
     ``key_ids`` are the stolen keys, ``unknown`` the given key IDs that match no key, and ``copies`` the stolen keys on
     each host.
     """
-    steps = list(compromise_steps.list_for_key_ids(unknown, _list_undecided_keys(task, key_ids)))
+    steps = list(compromise_steps.list_for_key_ids(unknown, _list_undecided_keys(task, survey, key_ids)))
     steps += compromise_steps.list_for_hosts(copies, _find_left_out(task, copies), _find_only_copies(survey, copies))
     steps += compromise_steps.list_for_failures(_read_failures(task, copies))
     steps += compromise_steps.list_for_unreadable_keys(copies)
@@ -545,7 +546,7 @@ def _write_report(
         else:
             replaced.append(description)
 
-    undecided = _list_undecided_keys(task, key_ids)
+    undecided = _list_undecided_keys(task, survey, key_ids)
     failures = [f"{name}: {failure}" for name, failure in failure_by_host.items()]
     left_out = _find_left_out(task, copies)
     tried = {name: on_host for name, on_host in copies.items() if name not in left_out}

@@ -662,6 +662,23 @@ def test_compromised_host_has_the_key_of_another_only_if_both_declare_it(simulat
         assert cluster.read_keys() == keys
 
 
+@pytest.mark.system
+def test_uncertified_key_of_a_compromised_sharer_awaits_a_decision(simulation):
+    cluster = Cluster(simulation)
+    item = cluster.hosts[1].items[cluster.name]
+    for option in set(item) - {"key", "pin", "shared_hsm"}:
+        del item[option]
+    item["usage"] = "authentication"
+    cluster.run("provision", "host1")
+    cluster.run("provision", "host2")
+    key_id = cluster.read_keys()[cluster.name]
+    item["shared_hsm"] = "another"  # the inventory no longer shows that both hosts share the key
+
+    stolen = {"keyops_compromised_host": "host2", "keyops_reason": "stolen"}
+    screen = cluster.play("compromise", check_mode=True, **stolen).screen
+    assert key_id in screen.partition("NOT banned")[2]
+
+
 @pytest.mark.full
 def test_last_user_revokes_the_certificates_of_keys_that_another_host_created(simulation):
     cluster, key_id = start(simulation)
