@@ -63,6 +63,7 @@ ALLOWED = {
     "plugin_utils/_archive/age_identities.py": "records have the locations PATH#age; the result recipients",
     "plugin_utils/_ledger/entries/location_notes.py": "in a record, the name of a PKCS#12 file marks a copy",
     "plugin_utils/_incidents/ending_keys.py": "in a record, the name of a PKCS#12 file marks a copy",
+    "plugin_utils/_ledger/unfinished_incidents.py": "in a record, the name of a PKCS#12 file marks a copy",
     # Released options and variables.
     "filter/card_certificates.py": EXPORT_FORMAT,
     "filter/delivered_keys.py": EXPORT_FORMAT,
