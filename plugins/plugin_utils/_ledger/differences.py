@@ -19,7 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, key_movements, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -97,7 +97,7 @@ def compare(
         remaining = [key for key in presence.absent if location_notes.normalize(key) not in reported]
         if remaining:
             unnoted[host] = {key: recorded.get(key, "") for key in remaining}
-    return differences + _find_missing_unnoted(vault, unnoted)
+    return differences + _find_missing_unnoted(vault, unnoted, recovered)
 
 
 def find_missing_archived(presence: Presence, expected: Mapping[str, str]) -> dict[str, str]:
@@ -121,7 +121,7 @@ def _find_displaced(vault: Vault, host: str, presence: Presence, recorded: Mappi
             yield Difference(Cause.DISPLACED, host, location, recorded_id)
 
 
-def _find_missing_unnoted(vault: Vault, absent: FleetKeys) -> list[Difference]:
+def _find_missing_unnoted(vault: Vault, absent: FleetKeys, recovered: FleetKeys) -> list[Difference]:
     """Return the keys that were in service at empty locations, and were not given up. An unknown ID is empty."""
     hosts = absent.keys() - standing.find_out_of_service(vault, absent)
     registered = holdings.find_registered_keys(vault, {host for host in hosts if not all(absent[host].values())})
@@ -137,7 +137,20 @@ def _find_missing_unnoted(vault: Vault, absent: FleetKeys) -> list[Difference]:
 
     removed = location_notes.find_removed_keys(vault)  # a delivery removes its keys too
     departed = standing.find_departed_keys(vault, [key.key_id for key in missing])
+    removed -= _find_returned(vault, [key for key in missing if (key.host, key.key_id) in removed], recovered)
     return [key for key in missing if (key.host, key.key_id) not in removed and key.key_id not in departed]
+
+
+def _find_returned(vault: Vault, keys: Sequence[Difference], recovered: FleetKeys) -> set[tuple[str, str]]:
+    """Return the host and ID of each of these keys that was recovered to its location, and not removed since."""
+    candidates = set()
+    for key in keys:
+        if key.key_id in _select(recovered.get(key.host, {}), [key.location]).values():
+            candidates.add((key.host, key.key_id))
+    if not candidates:
+        return set()
+    movements = key_movements.read(vault, {host for host, _key_id in candidates}).hosts
+    return {(host, key_id) for host, key_id in candidates if key_id not in movements[host].removed}
 
 
 def find_replaced_hosts(

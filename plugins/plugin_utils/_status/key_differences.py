@@ -10,6 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import DifferenceRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import difference_texts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences, holdings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference, Presence
@@ -24,8 +25,9 @@ def find(vault: Vault, survey: Survey, events: Sequence[Event], hosts: Collectio
     observed = {host: keys for host, keys in observed_keys.read_all(vault, hosts).items() if keys}
     sightings = key_sightings.find(vault, observed, events)
     in_service = sorted(observed.keys() - standing.find_out_of_service(vault, observed))
-    present = {host: _recall(host, observed[host], sightings) for host in in_service}
-    found = differences.compare(vault, present, holdings.find_archived_keys(vault, present), {})
+    recovered = key_sightings.find_recovered(vault, {host for host, _key in sightings}, events)
+    present = {host: _recall(host, observed[host], sightings, recovered.get(host, {})) for host in in_service}
+    found = differences.compare(vault, present, holdings.find_archived_keys(vault, present), recovered)
     return found + find_replaced_hosts(vault, survey, events, hosts)
 
 
@@ -38,13 +40,17 @@ def find_replaced_hosts(
 
 
 def _recall(
-    host: str, keys: observed_keys.ObservedKeys, sightings: Mapping[tuple[str, str], key_sightings.Sighting]
+    host: str,
+    keys: observed_keys.ObservedKeys,
+    sightings: Mapping[tuple[str, str], key_sightings.Sighting],
+    recovered: Collection[str],
 ) -> Presence:
     """Return what runs last found on a host. A key whose recovery is requested is reported with its request."""
     found = differences.list_last_found(keys)
+    destinations = spellings.match(keys, recovered)
     absent = []
     for location, key in keys.items():
-        if location in found or not key.certified_key:
+        if location in found or not (key.certified_key or location in destinations):
             continue
         sighting = sightings[host, location]
         if not sighting.seen and not sighting.is_lost:

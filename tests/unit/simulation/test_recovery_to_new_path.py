@@ -93,3 +93,26 @@ def test_copy_does_not_hide_the_loss_at_a_declared_path(site):
     receipt = site.host.disk / "state" / "receipts" / f"{site.key_id}.json"
     assert str(site.old) in receipt.read_text()
     site.assert_lost(site.old)
+
+
+def test_delivered_key_is_missed_after_its_recovery_until_it_is_delivered_again(site):
+    def deliver(path):
+        export = {"dest": f"{path}.p12", "keys": [{"key": str(path)}], "password": "a long enough password 4711"}
+        site.host.variables["keyops_exports"] = [export]
+        outcome = site.play("deliver")
+        assert outcome.succeeded and not path.exists(), outcome.message
+        del site.host.variables["keyops_exports"]
+
+    deliver(site.old)
+    site.recover_to_new_path()
+    item = site.host.add_item("mail")
+    item["key"] = str(site.new)
+    site.host.variables["keyops_keys"] = [item]
+    aside = site.new.rename(site.host.disk.parent / "aside")
+    assert "KL031" in site.play("audit").message
+    site.assert_lost(site.new)
+    assert "MISSING KEYS" in site.play("status").screen
+
+    aside.rename(site.new)
+    deliver(site.new)
+    assert "KL031" not in site.play("audit").message
