@@ -39,9 +39,9 @@ def find_conflict(new: Validity | None, installed: Validity | None, host_time: d
 
     If the installed one is not valid on the host either, the host's clock is no reason to keep it.
     """
-    if new is None or installed is None or not _is_valid(installed, host_time):
+    if new is None or installed is None or not is_valid(installed, host_time):
         return None
-    if _is_valid(new, host_time, TOLERANCE):
+    if is_valid(new, host_time, TOLERANCE):
         return None
     not_before, not_after = map(times.format_time, new)
     return (
@@ -55,6 +55,7 @@ def offer_correction() -> str:
     return offer("Correct the clock of the controller or the host, and run again", "correct_clock")
 
 
-def _is_valid(validity: Validity, now: datetime.datetime, margin: datetime.timedelta = datetime.timedelta(0)) -> bool:
+def is_valid(validity: Validity, now: datetime.datetime, margin: datetime.timedelta = datetime.timedelta(0)) -> bool:
+    """Return whether a time is within a validity period, or at most ``margin`` outside it."""
     not_before, not_after = validity
     return not_before <= now + margin and now - margin <= not_after

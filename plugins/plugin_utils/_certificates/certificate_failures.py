@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import (
     do_clocks_differ,
@@ -67,6 +68,31 @@ def describe_refusal(plan: CertificatePlan) -> str:
 
 def _summarize_refusals(refused_plans: Sequence[CertificatePlan]) -> ErrorRow:
     """Return one failure for all certificates that a CA issued but that failed validation."""
+    by_clock = [plan for plan in refused_plans if _is_explained_by_clock(plan)]
+    others = [plan for plan in refused_plans if not _is_explained_by_clock(plan)]
+    messages = []
+    if by_clock:
+        messages.append(_explain_clocks(by_clock))
+    if others:
+        messages.append(_explain_faulty_certificates(others))
+    return {"class": type(refused_plans[0].refusal).__name__, "message": ". ".join(messages)}
+
+
+def _is_explained_by_clock(plan: CertificatePlan) -> bool:
+    """Return whether a certificate was refused for dates that are right on the host's clock."""
+    host_time = times.parse(plan.inspection["now"])
+    return do_clocks_differ(plan.inspection) and issued.is_valid_despite_refusal(str(plan.refusal), host_time)
+
+
+def _explain_clocks(refused_plans: Sequence[CertificatePlan]) -> str:
+    paths = ", ".join(plan.item["certificate"] for plan in refused_plans)
+    return (
+        f"{paths}: the issued certificate is valid on the host's clock ({refused_plans[0].inspection['now']}), but "
+        f"not on the controller's, so the existing files are unchanged. {clocks.offer_correction()}"
+    )
+
+
+def _explain_faulty_certificates(refused_plans: Sequence[CertificatePlan]) -> str:
     reasons = "; ".join(describe_refusal(plan) for plan in refused_plans)
     remedy = offer("correct the request or the issuer's configuration", "correct")
     message = (
@@ -77,7 +103,7 @@ def _summarize_refusals(refused_plans: Sequence[CertificatePlan]) -> ErrorRow:
     if do_clocks_differ(inspection):
         message += f". The host's clock shows {inspection['now']}, unlike the controller's"
         message += f". {clocks.offer_correction()}"
-    return {"class": type(refused_plans[0].refusal).__name__, "message": message}
+    return message
 
 
 def _list_issuer_failures(plans: Sequence[CertificatePlan]) -> list[ErrorRow]:

@@ -23,6 +23,7 @@ from __future__ import annotations
 import contextlib
 import datetime
 import functools
+import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
@@ -50,6 +51,21 @@ try:
     from cryptography.exceptions import UnsupportedAlgorithm
 except ImportError as error:
     record_missing_library(error)
+
+#: The refusal of ``require_currently_valid``. A host's note of a refusal keeps only this text.
+_NOT_VALID = re.compile(r"it is not currently valid \(valid from ([-0-9T:]+Z) to ([-0-9T:]+Z)\)")
+
+
+def is_valid_despite_refusal(reason: str, now: datetime.datetime) -> bool:
+    """Return whether a certificate was refused for its dates, although it is valid at this time."""
+    dates = _NOT_VALID.fullmatch(reason)
+    if dates is None:
+        return False
+    try:
+        begin, end = map(times.parse, dates.groups())
+    except FormatError:  # a damaged note explains nothing
+        return False
+    return clocks.is_valid((begin, end), now, clocks.TOLERANCE)
 
 
 @dataclass(frozen=True)

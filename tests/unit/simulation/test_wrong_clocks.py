@@ -69,6 +69,7 @@ def test_controller_that_is_ahead_replaces_no_working_certificate(simulation, pl
     for _night in range(2):
         outcome = run_with_error(simulation, CONTROLLER, 365, playbook)
         assert "correct_clock" in [remedy["action"] for remedy in outcome.remedies], outcome.message
+        assert "revoked" not in outcome.message and "until you remove" not in outcome.message
         assert not outcome.succeeded and read_files(item) == before
 
     simulation.world.clock.advance(days=70)
