@@ -125,7 +125,7 @@ class ActionModule(LifecycleAction):
             if task.is_offline_host(task.host):
                 return self._skip_offline_host(task, error)
             if any(item.usage == "certificate_signing" for item in self._declared):
-                raise HostUnreachable(f"{str(error).rstrip()}. {absent_cas.OPTION_HINT}") from None
+                raise HostUnreachable(absent_cas.append_sentence(str(error), absent_cas.OPTION_HINT)) from None
             raise
 
     def _skip_offline_host(self, task: ControllerTask[Any], error: HostUnreachable) -> TaskResult:

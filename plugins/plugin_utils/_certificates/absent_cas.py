@@ -65,7 +65,12 @@ def add_remedy(message: str, error_class: object, params: CaOptions) -> str:
     if error_class == FileMissing.__name__ and not params.get("offline"):
         create = offer("run provision if the CA is new in keyops_keys", "run", playbook="provision")
         remedy = f"Correct the path, restore the file, or {create}. {remedy}"
-    return f"{message.rstrip().rstrip('.')}. {remedy}"
+    return append_sentence(message, remedy)
+
+
+def append_sentence(message: str, sentence: str) -> str:
+    """Add a sentence to a message, which may end in another program's punctuation."""
+    return f"{message.rstrip().rstrip('.:;, ')}. {sentence}"
 
 
 def explain_failure(failure: TaskResult, params: CaOptions) -> TaskResult:

@@ -112,7 +112,7 @@ def _handle_absence(task: ControllerTask[protocol.Options], failure: TaskResult)
         if failure["error_class"] != HostError.__name__ or copy is None or absent_cas.is_due(copy):
             raise HostFailed(absent_cas.explain_failure(failure, params))
         warning = f"The CA {name} was not reached, and is needed from {absent_cas.find_due_time(copy)}"
-        return add_warnings(unchanged, [f"{warning}. {absent_cas.OPTION_HINT}"])
+        return add_warnings(unchanged, [absent_cas.append_sentence(warning, absent_cas.OPTION_HINT)])
 
     warnings = []
     if failure["error_class"] in absent_cas.KEY_ERRORS:

@@ -167,7 +167,7 @@ def _report_absence(visit: Visit, problem: ErrorRow) -> CaReport:
         remedy = f"{create}, or restore that file"
     elif is_offline:
         remedy = f"keyops_vault has no copy of it. {absent_cas.NEEDED}, and run rotate"
-    problem["message"] = f"{problem['message'].rstrip().rstrip('.')}. {remedy}"
+    problem["message"] = absent_cas.append_sentence(problem["message"], remedy)
     return CaReport(problem=problem, is_predicted=is_new and visit.check_mode)
 
 

@@ -1,0 +1,15 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The remedy for an absent CA follows Ansible's message as a sentence of its own."""
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
+
+
+@pytest.mark.parametrize("ending", ["", ".", ":", ": \r\n"])
+def test_remedy_follows_one_full_stop(ending):
+    message = absent_cas.add_remedy(f"waiting for a prompt{ending}", "HostError", {})
+    assert message == f"waiting for a prompt. {absent_cas.OPTION_HINT}"
