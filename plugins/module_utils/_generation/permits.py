@@ -27,12 +27,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 
 
 def spare_if_unchecked(decision: PlannedAction, request: ProvisionRequest) -> PlannedAction:
-    """Return a planned action, unless a derived item would destroy another key than the one that was checked."""
+    """Return a planned action, unless a derived item would destroy an unchecked key, or one that must stay."""
     removal = decision.removal
     if removal is None or "checked" not in request:
         return decision
     checked = request["checked"].get(removal.key)
     if checked and checked["key_id"] == removal.key_id:
+        if checked["must_stay"]:
+            return PlannedAction(decision.spec, decision.existing, "leave", checked["warning"])
         return decision
     warning = (
         f"{removal.key}: the key {removal.key_id[:16]}... is kept, because it is not the one that this run has "

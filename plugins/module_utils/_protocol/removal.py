@@ -22,3 +22,4 @@ class CheckedKey(TypedDict):
     evidence: list[EvidenceMessage]
     #: The warning if the key stays for lack of a reason; None for the general one.
     warning: str | None
+    must_stay: bool

@@ -75,6 +75,18 @@ def read(vault: Vault, hosts: Iterable[str]) -> History:
     return History(frozenset(exported), {host: _trace(host, events) for host, events in events_by_host.items()})
 
 
+def find_delivered(vault: Vault) -> set[str]:
+    """Return the IDs of the keys that any host has exported and then removed."""
+    exported: set[str] = set()
+    delivered: set[str] = set()
+    for event in _walk_successful_events(vault):
+        if event.action == "export":
+            exported |= _select_keys(event)
+        elif event.action == "provision":
+            delivered |= exported & _select_keys(event, "removed: ")
+    return delivered
+
+
 def _trace(host: str, events: Iterable[Event]) -> Movements:
     """Return the result of a host's own events and of its retirements, oldest first."""
     recovered: set[str] = set()

@@ -27,11 +27,13 @@ class DerivedRemoval:
 
     Attributes:
         warning: What to tell the operator if the key stays, where the run knows what is lacking.
+        must_stay: The occasion for the removal has not come about, so not even an archive permits it.
     """
 
     key_id: str
     evidence: tuple[RemovalEvidence, ...]
     warning: str | None = None
+    must_stay: bool = False
 
 
 def find_bans(vault: Vault | None, key_ids: Collection[str], stolen: Collection[str]) -> list[Ban]:
@@ -45,5 +47,7 @@ def encode(removals: Mapping[str, DerivedRemoval]) -> dict[str, CheckedKey]:
     checked = {}
     for location, removal in removals.items():
         evidence = removal_evidence.encode(removal.evidence)
-        checked[location] = CheckedKey(key_id=removal.key_id, evidence=evidence, warning=removal.warning)
+        checked[location] = CheckedKey(
+            key_id=removal.key_id, evidence=evidence, warning=removal.warning, must_stay=removal.must_stay
+        )
     return checked

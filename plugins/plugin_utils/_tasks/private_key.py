@@ -41,7 +41,7 @@ def _collect_evidence(host: ManagedHost, params: protocol.Options) -> dict[str, 
     """Return the removals of a delivery or a retirement, by location; None if the operator has written the items."""
     exports = params.get("_exports")
     if exports is not None:
-        return delivery_evidence.collect(exports)
+        return delivery_evidence.collect(host, exports)
     retirement = params.get("_retirement")
     if retirement is not None:
         waived = {item["key"] for item in params["keys"] if item["destroy_unarchived"]}

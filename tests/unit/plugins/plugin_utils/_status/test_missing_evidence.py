@@ -160,6 +160,25 @@ def test_an_export_that_only_its_own_key_opens_is_no_copy(site, way):
 
 
 @pytest.mark.system
+@pytest.mark.parametrize("was_delivered", [False, True])
+def test_an_archived_key_that_opens_its_own_export_stays_unless_it_was_delivered_earlier(site, was_delivered):
+    key_id = _add_key(site)
+    site.archive()
+    path = Path(site.keys[0]["key"])
+    if was_delivered:
+        content = path.read_bytes()
+        _deliver(site, _describe_export(site, "earlier", site.keys, None))
+        path.touch(mode=0o600, exist_ok=False)
+        path.write_bytes(content)
+        site.archive()
+
+    export = _describe_export(site, "mail", site.keys, site.keys[0])
+    for _run in range(2):
+        assert ("is no copy of it" in _deliver(site, export)) != was_delivered
+        assert site.has(key_id) != was_delivered
+
+
+@pytest.mark.system
 def test_the_key_is_delivered_once_its_password_goes_to_another_key(site):
     key_id = _add_key(site, destroy_unarchived=True)
     _add_key(site, "card")
@@ -187,7 +206,8 @@ def test_other_options_do_not_make_a_copy_of_an_export_that_cannot_be_written_ag
     _add_key(site, "card")
     *delivered, card = site.keys
     _deliver(site, _describe_export(site, "both", delivered, delivered[1]))
-    assert (site.has(archived), site.has(unarchived)) == (False, True)
+    assert (site.has(archived), site.has(unarchived)) == (True, True)
+    site.host.run("private_key", keys=[{**delivered[0], "state": "absent"}])
 
     assert "another recipient" in _deliver(site, _describe_export(site, "both", delivered, card))
     assert site.has(unarchived)
