@@ -10,6 +10,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import (
     INCIDENT_UNFINISHED,
     PLACE_NOT_AUDITED,
@@ -20,10 +21,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import in
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-def add(vault: Vault, observed: ObservedVault, hosts: Collection[str], inventory: Sequence[str]) -> ObservedVault:
+def add(
+    vault: Vault,
+    observed: ObservedVault,
+    hosts: Collection[str],
+    inventory: Sequence[str],
+    read_shared_keys: ReadSharedKeys,
+) -> ObservedVault:
     """Return the facts about the vault with the open steps and their findings. ``hosts`` are the inventory's."""
     try:
-        steps = incident_steps.find(vault, observed.survey, hosts)
+        steps = incident_steps.find(vault, observed.survey, hosts, read_shared_keys)
     except VaultForbidden:
         detail = "this credential may not list unfinished incidents; use the auditor's"
         omission = Finding(PLACE_NOT_AUDITED, detail=detail, subject="incidents")

@@ -13,8 +13,12 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import NextStepRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import unfinished_incidents
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unfinished_incidents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, is_plain
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep, Task
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -64,14 +68,37 @@ class _Run:
         return self.subject in ("keyops_compromised_keys", "keyops_host") and is_plain(self.value)
 
 
-def find(vault: Vault, survey: Survey, hosts: Collection[str]) -> list[OpenStep]:
+def find(
+    vault: Vault, survey: Survey, hosts: Collection[str], read_shared_keys: ReadSharedKeys = lambda _host: ()
+) -> list[OpenStep]:
     """Return the open steps of all incidents. ``hosts`` are those of the inventory."""
     agents = {}
     for agent in survey.roster.agents:
         if not agent.is_lost:
             agents[agent.agent_id] = agent.name
             agents[agent.signer_id] = agent.name
-    return unfinished_incidents.find(vault, survey.archives, hosts, agents)
+    steps = unfinished_incidents.find(vault, survey.archives, hosts, agents)
+    spared = _find_spared_keys(vault, survey, steps, hosts, read_shared_keys)
+    return [step for step in steps if step.task is not Task.REVOKE_RETIRED_KEY or step.key_id not in spared]
+
+
+def _find_spared_keys(
+    vault: Vault, survey: Survey, steps: Iterable[OpenStep], hosts: Collection[str], read_shared_keys: ReadSharedKeys
+) -> set[str]:
+    """Return the keys of retired hosts whose label a host in service declares on a shared HSM.
+
+    A retirement leaves their certificates valid. The vault does not know such a host until it is provisioned.
+    """
+    key_ids = {step.key_id for step in steps if step.task is Task.REVOKE_RETIRED_KEY}
+    proofs = KeyEvidence(vault, key_ids, survey.archives).proofs if key_ids else ()
+    on_tokens = [proof for proof in proofs if KeyLocation.parse(proof.location).capabilities.can_be_shared_by_hosts]
+    if not on_tokens:
+        return set()
+
+    declared: set[str] = set()
+    for host in set(hosts) - standing.find_out_of_service(vault, hosts):
+        declared.update(key.identity for key in read_shared_keys(host))
+    return {proof.key_id for proof in on_tokens if hsm_keys.identify_key_in_use(proof.location) in declared}
 
 
 def describe(step: OpenStep) -> str:

@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     activity,
     certificate_states,
+    incident_steps,
     key_lookup,
     screen,
     status_data,
@@ -63,7 +64,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         certificates = certificate_states.read_report(task.vault, hosts, events)
         volumes = volume_states.read_rows(task.vault, survey, hosts)
         disks = volume_states.summarize(volumes)
-        status = status_data.read_status(task.vault, survey, events, hosts, task.inventory, certificates.summary, disks)
+        open_steps = incident_steps.find(task.vault, survey, hosts, task.read_shared_keys)
+        status = status_data.read_status(
+            task.vault, survey, events, hosts, task.inventory, certificates.summary, disks, open_steps=open_steps
+        )
     except VaultForbidden as error:
         raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
     is_unchecked = not status["stale"] and not known_heads.has_evidence(task.vault)

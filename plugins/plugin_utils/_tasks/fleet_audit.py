@@ -192,7 +192,7 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     disk_messages: list[str] = []
     if task.vault:
         stored = _inspect_vault(task, hosts, settings.cas)
-        stored = incident_findings.add(task.vault, stored, task.hosts, task.inventory)
+        stored = incident_findings.add(task.vault, stored, task.hosts, task.inventory, task.read_shared_keys)
         stored = location_findings.add_differences(task.vault, stored, hosts, task.is_offline, task.hosts)
         observed_vault = disk_checks.check_fleet(task.vault, hosts, stored)
         has_new_checks, disk_messages = disk_checks.store(
