@@ -103,6 +103,7 @@ SUBJECTS = [
     "_report",
     "_letters",
     "_incidents",
+    "_people",
     "_validation",
     "_tasks",
 ]

@@ -39,6 +39,7 @@ DISK_SLOTS = "freezes/disk/"
 ALARMS = "freezes/alarm/"
 DEPARTED_KEYS = "freezes/departed/"
 KEY_OWNERS = "signing/owner/"
+PEOPLE = "signing/person/"
 RETIRED_REVISIONS = "destroyed/revision/"
 MERGED_LOGS = "deposits/log/"
 
@@ -299,6 +300,11 @@ def key_owner(key_id: str, host_digest: str, number: int) -> str:
     All notes have one prefix, because a vault server needs a request to list each prefix.
     """
     return f"{KEY_OWNERS}{key_id[:24]}{host_digest[:16]}{number:08}"
+
+
+def person(id_digest: str, number: int) -> str:
+    """Return the vault path of a note with the state of a person, who gets their keys from the playbook people."""
+    return f"{PEOPLE}{id_digest[:32]}{number:012d}"
 
 
 def observed_keys(host_digest: str, number: int) -> str:

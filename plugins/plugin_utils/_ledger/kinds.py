@@ -545,6 +545,15 @@ KINDS = (
         Merge.LATEST,
     ),
     Kind(
+        "person",
+        "state of a person",
+        "signing/person/<id32><n12>",
+        "keyops-person",
+        _OBSERVERS,
+        Damage.REPORTED,
+        Merge.LATEST,
+    ),
+    Kind(
         "chosen_certificate",
         "certificate of a shared key",
         "signing/chosen/<id32><n12>",

@@ -1,0 +1,179 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options of _people_keys, and its steps on the station.
+
+Each delivery has a working directory, ``<state_dir>/people/work/<token>``. The steps of provisioned_keys and
+key_recovery put its keys there, as ``*.key``. The steps below turn them into a file and a page, and hand those over.
+"""
+
+from __future__ import annotations
+
+from typing import Any, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ErrorRow,
+    PolicyOptions,
+    RecoveryGroupOptions,
+    StateDirOptions,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+
+#: The subdirectories of the option ``directory``.
+FILES = "files"
+PAGES = "pages"
+CERTIFICATES = "certificates"
+
+
+class Progress(TypedDict):
+    """What the earlier tasks of a run have done. People are given by their IDs."""
+
+    changed: bool
+    #: By the text of an event, the people to whom it has happened.
+    events: dict[str, list[str]]
+    #: By person, the problem for which later tasks skip them.
+    problems: dict[str, ErrorRow]
+
+
+class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
+    """The module's options. The station receives only ``state_dir`` and ``directory``."""
+
+    people: object
+    keys: list[dict[str, Any]] | None
+    issuer: object
+    passwords_to: str | None
+    plaintext_pages: bool
+    directory: str | None
+    ahead: str
+    keep_valid: bool
+    departures: int | None
+    resend: list[str]
+    new_device: list[str]
+    lost_device: list[str]
+    reason: str | None
+    revoked_by_hand: list[str]
+    previous: Progress | None
+    issuer_problems: dict[str, str] | None
+    history_results: list[dict[str, Any]] | None
+    revoked: list[dict[str, Any]] | None
+
+
+class InspectRequest(TypedDict):
+    """The paths of the files and pages that were still on the station at the last run."""
+
+    waiting: list[str]
+
+
+class Work(TypedDict):
+    """The state of one working directory."""
+
+    #: By path, the ID of the key in each key file; empty if the file is unreadable.
+    keys: dict[str, str]
+    #: The SHA-256 digest of the PKCS#12 file that PACK has written; empty if there is none, or if it or its page is
+    #: no longer intact. It remains after the release.
+    digest: str
+    #: Whether the release has begun, so that the file may have been taken.
+    is_released: bool
+
+
+class Station(TypedDict):
+    """What the station has."""
+
+    time: str
+    #: The absolute form of the option ``directory``; by default ``<state_dir>/people``.
+    directory: str
+    #: The parent of the working directories.
+    work_directory: str
+    #: By token.
+    work: dict[str, Work]
+    #: Those of the requested paths that exist. If their directory is missing or cannot be read, the step fails or,
+    #: below a state directory without working directories, finds none: a share that is not mounted is not emptied.
+    waiting: list[str]
+    #: By file name, the SHA-256 fingerprint of each certificate in CERTIFICATES; empty if the file has none.
+    certificates: dict[str, str]
+
+
+class PackedKey(TypedDict):
+    """A key of a package. The file at ``key`` must be in the package's working directory, and have this key."""
+
+    key: str
+    key_id: str
+    usage: str
+    #: The path of the key's certificates and their chain, which need not exist for a recovered key.
+    certificate: str
+    #: Further PEM certificates: other ones of the key, and those of their CAs.
+    more_certificates: list[str]
+
+
+class PageText(TypedDict):
+    """What a page states besides the password. All of it but ``file_name`` comes from the list."""
+
+    id: str
+    name: str
+    addresses: list[str]
+    file_name: str
+    #: Whether the file has the person's old decryption keys, and no new key.
+    is_history: bool
+
+
+class Package(TypedDict):
+    """The content of one PKCS#12 file and its page."""
+
+    token: str
+    profile: str
+    keys: list[PackedKey]
+    page: PageText
+
+
+class PackRequest(TypedDict):
+    """The packages to write. One that is already written with the same keys and recipient stays as it is."""
+
+    #: The help desk's DER certificate in base64, or None for plaintext pages.
+    recipient: str | None
+    packages: list[Package]
+
+
+class PackRow(TypedDict):
+    """The outcome for one package."""
+
+    token: str
+    #: The SHA-256 digest of the file, which was read back and has the keys; empty after an error.
+    digest: str
+    error: ErrorRow | None
+    #: What the file lacks, such as the chain of a certificate.
+    warnings: list[str]
+
+
+class Release(TypedDict):
+    """Where the written file and page of a working directory go. A repetition continues it, and copies nothing."""
+
+    token: str
+    file: str
+    page: str
+
+
+class ChangeRequest(TypedDict, total=False):
+    """Changes that involve no key file, in this order."""
+
+    #: The paths of files and pages to delete.
+    withdraw: list[str]
+    #: The tokens of the working directories to delete. One that still has a key file is refused.
+    clear: list[str]
+    #: The tokens of the working directories to create.
+    start: list[str]
+    release: list[Release]
+    #: The names of the files to delete from CERTIFICATES.
+    unpublish: list[str]
+    #: By file name, the PEM certificates to write to CERTIFICATES.
+    publish: dict[str, str]
+
+
+class ChangeReply(TypedDict):
+    """By token, path or file name, the changes that have failed. All others are made."""
+
+    errors: dict[str, ErrorRow]
+
+
+INSPECT: Step[InspectRequest, Station, None] = Step("inspect")
+PACK: Step[PackRequest, None, PackRow] = Step("pack")
+CHANGE: Step[ChangeRequest, ChangeReply, None] = Step("change")

@@ -1,0 +1,135 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Store each person's state as a numbered series of notes, of which the last applies (docs/formats.md, "People").
+
+A writer creates the number after the one that it has read. So of two runs that change one person, one fails.
+A damaged note is skipped, and the one before it applies. At worst, the person then gets further new keys.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import enum
+import functools
+import typing
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_FORMAT = "keyops-person/1"
+_FIELDS = {"created": str, "person": dict}
+_NUMBER_DIGITS = 12
+_PAGE_SIZE = 500
+
+
+def read_all(vault: Vault) -> tuple[dict[str, Person], list[str]]:
+    """Return all people by ``Person.normalized_id``, and the paths of the damaged notes that were skipped.
+
+    The credential must be allowed to list ``signing/``, as the archiver's and the auditor's are.
+    """
+    ends: dict[str, int] = {}
+    for path in paging.walk_paths(vault, paths.PEOPLE):
+        name, number = path[len(paths.PEOPLE) : -_NUMBER_DIGITS], path[-_NUMBER_DIGITS:]
+        if number.isdecimal():
+            ends[name] = int(number)
+
+    people = {}
+    damaged = []
+    unread = dict(ends)
+    while unread:
+        names_by_path = {paths.person(name, number): name for name, number in unread.items()}
+        contents = dict(paging.read_each(vault, names_by_path, _PAGE_SIZE))
+        for path, name in names_by_path.items():
+            number = unread.pop(name)
+            person = parse(contents.get(path, b""))
+            if person and _build_path(person, number) == path:
+                people[person.normalized_id] = dataclasses.replace(person, revision=ends[name])
+                continue
+            damaged.append(path)
+            if number > 1:
+                unread[name] = number - 1
+    return people, damaged
+
+
+def add(vault: Vault, people: Sequence[Person]) -> list[Person]:
+    """Store the new states of these people, and return them with their new revisions.
+
+    Raises:
+        StateError: Another run has changed one of them since it was read. The others may have been stored.
+    """
+    stored = [dataclasses.replace(person, revision=person.revision + 1) for person in people]
+    created = times.format_time(times.now())
+    objects = {}
+    for person in stored:
+        note = {"format": _FORMAT, "created": created, "person": _encode(person)}
+        objects[_build_path(person, person.revision)] = canonical.dumps(note)
+
+    if len(vault.create(objects)) < len(objects):
+        remedy = offer("Wait until it has ended, and run this again", "repeat")
+        raise StateError(f"another run of people has changed the same people meanwhile, so this one stops. {remedy}")
+    return stored
+
+
+def parse(content: bytes) -> Person | None:
+    """Return the state in a note, or None if the note is damaged."""
+    try:
+        note = canonical.load_object(content, _FORMAT, _FIELDS)
+        person: Person = _decode(Person, note["person"])
+    except FormatError:
+        return None
+    return person
+
+
+def _build_path(person: Person, number: int) -> str:
+    return paths.person(notes.hash_host(person.normalized_id), number)
+
+
+def _encode(value: object) -> object:
+    """Return the JSON form of a value of person.py."""
+    if isinstance(value, enum.Enum):
+        return value.value
+    if isinstance(value, tuple):
+        return [_encode(item) for item in value]
+    if dataclasses.is_dataclass(value):
+        return {name: _encode(getattr(value, name)) for name in _list_members(type(value))}
+    return value
+
+
+def _decode(kind: Any, value: object) -> Any:
+    """Return the value of a type of person.py for its JSON form, or raise FormatError."""
+    if kind in (str, int, bool):
+        if type(value) is not kind:
+            raise FormatError(f"{_FORMAT}: a member has the wrong type")
+        return value
+
+    if typing.get_origin(kind) is tuple:
+        if not isinstance(value, list):
+            raise FormatError(f"{_FORMAT}: a member is not a list")
+        return tuple(_decode(typing.get_args(kind)[0], item) for item in value)
+
+    if issubclass(kind, enum.Enum):
+        if value not in [member.value for member in kind]:
+            raise FormatError(f"{_FORMAT}: a member has an unknown value")
+        return kind(value)
+
+    members = _list_members(kind)
+    if not isinstance(value, dict) or value.keys() != members.keys():
+        raise FormatError(f"{_FORMAT}: an object has other members")
+    return kind(**{name: _decode(member_kind, value[name]) for name, member_kind in members.items()})
+
+
+@functools.cache
+def _list_members(kind: type) -> Mapping[str, Any]:
+    """Return the types of a dataclass's stored members, by name. The revision is in the note's path."""
+    members = typing.get_type_hints(kind)
+    members.pop("revision", None)
+    return members

@@ -1,0 +1,56 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Answer who the people of the playbook people are, and which of their keys are still valid."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+@dataclass(frozen=True)
+class People:
+    """All people, and what the vault knows against them and their keys.
+
+    Attributes:
+        by_id: By ``Person.normalized_id``.
+        departed: The normalized IDs of those who have left, whether the list or the playbook compromise said so.
+        banned: The IDs of the banned keys of their deliveries.
+        revoked: The IDs of those keys whose delivered certificate counts as revoked.
+        damaged: The paths of the notes that were skipped.
+    """
+
+    by_id: dict[str, Person]
+    departed: frozenset[str] = frozenset()
+    banned: frozenset[str] = frozenset()
+    revoked: frozenset[str] = frozenset()
+    damaged: Sequence[str] = ()
+
+
+def read(vault: Vault, further_ids: Iterable[str] = ()) -> People:
+    """Return all people. The duty archiver or auditor suffices.
+
+    Args:
+        further_ids: The normalized IDs of people who may have no note yet, and whose departure is looked up too.
+    """
+    by_id, damaged = person_notes.read_all(vault)
+    keys: list[DeliveredKey] = []
+    for person in by_id.values():
+        for delivery in person.deliveries:
+            keys += delivery.keys
+
+    revoked = certificate_standing.find_revoked(vault, [key for key in keys if key.digest])
+    return People(
+        by_id,
+        departed=standing.find_departed_owners(vault, {*by_id, *further_ids}),
+        banned=standing.find_banned(vault, [key.key_id for key in keys]),
+        revoked=frozenset(key.key_id for key in revoked),
+        damaged=damaged,
+    )

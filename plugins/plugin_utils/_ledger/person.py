@@ -1,0 +1,250 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What the vault knows about a person of the playbook people. entries/person_notes.py stores it.
+
+- A person's ``id`` is the owner of all their keys, whatever their name and addresses are.
+- Keys reach a person only in a ``Delivery``: one PKCS#12 file, and a page with its password.
+- A delivery's stage only advances, so its keys are written to a file at most once.
+
+All times are in the vault's format, in which they sort as text.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Chain
+
+#: The reasons for a revocation, as the issuers take them.
+KEY_COMPROMISE = "keyCompromise"
+CESSATION = "cessationOfOperation"
+
+
+class Stage(enum.Enum):
+    """How far a delivery has come."""
+
+    STARTED = "started"  # its keys are being generated and certified, or recovered
+    WRITTEN = "written"  # the file exists, but only in the delivery's working directory
+    READY = "ready"  # the file and the page can be taken
+    TAKEN = "taken"  # the file has left the station
+
+
+class Cause(enum.Enum):
+    """Why a person gets a delivery."""
+
+    JOINED = "joined"
+    DUE = "due"
+    CHANGED = "changed"  # the name or an address
+    RETURNED = "returned"
+    MISSING = "missing"  # a key is newly required, banned or revoked
+    RESEND = "resend"
+    NEW_DEVICE = "new_device"
+    LOST_DEVICE = "lost_device"
+    HISTORY = "history"  # all decryption keys, after a quorum
+    ADOPTED = "adopted"  # no file: a key that the person already has counts as current
+
+
+@dataclass(frozen=True)
+class DeliveredKey:
+    """A key of a delivery, with the facts of its certificate.
+
+    Attributes:
+        entry: The name of its entry in ``keyops_people_keys``; empty in a history.
+        key_owner: In a history, the owner for whom the key is archived.
+        digest: The certificate's SHA-256 fingerprint. It is empty in a history, and so are the next three.
+        was_banned: In a history, whether the key was already banned when the file was written.
+    """
+
+    key_id: str
+    entry: str = ""
+    usage: str = ""
+    key_owner: str = ""
+    digest: str = ""
+    ca_id: str = ""
+    not_before: str = ""
+    not_after: str = ""
+    was_banned: bool = False
+
+    @property
+    def signs(self) -> bool:
+        """Whether it is a signing key, which has no archive."""
+        return self.usage in SIGNING
+
+    @property
+    def chain(self) -> Chain:
+        """No chain is recorded, so certificate_standing.py evaluates the certificate by its issuer."""
+        return ()
+
+    @property
+    def is_self_signed(self) -> bool:
+        """Whether the certificate names no issuer's key."""
+        return not self.ca_id
+
+
+@dataclass(frozen=True)
+class Delivery:
+    """One file for a person, from the generation of its keys until it is taken.
+
+    Attributes:
+        number: It counts the person's deliveries from 1.
+        token: The name of its working directory on the station.
+        updated: When it reached its stage.
+        name: The person's name in its certificates; likewise ``addresses``.
+        entries: The names of the entries of ``keyops_people_keys`` for which it has keys.
+        spec: A digest of what its keys and certificates must be like.
+        keys: They are known from the stage WRITTEN on; those of a history from its recovery request on.
+        digest: The SHA-256 digest of the file.
+        file: The path on the station from which the file is taken; likewise ``page``.
+        waiting: Those of the two paths that the last run has found on the station.
+        is_withdrawn: Whatever has not been taken is deleted, and the stage no longer advances.
+    """
+
+    number: int
+    cause: Cause
+    stage: Stage
+    station: str
+    token: str
+    created: str
+    updated: str
+    name: str = ""
+    addresses: tuple[str, ...] = ()
+    entries: tuple[str, ...] = ()
+    spec: str = ""
+    keys: tuple[DeliveredKey, ...] = ()
+    digest: str = ""
+    file: str = ""
+    page: str = ""
+    waiting: tuple[str, ...] = ()
+    is_withdrawn: bool = False
+
+    @property
+    def is_history(self) -> bool:
+        """Whether it has recovered keys, and no new ones."""
+        return self.cause is Cause.HISTORY
+
+    @property
+    def is_in_progress(self) -> bool:
+        """Whether a run has yet to make its file ready."""
+        return self.stage in (Stage.STARTED, Stage.WRITTEN) and not self.is_withdrawn
+
+    @property
+    def has_file(self) -> bool:
+        """Whether a file with its keys was written, and may thus have reached the person."""
+        return self.stage is not Stage.STARTED
+
+    @property
+    def supplies_keys(self) -> bool:
+        """Whether the person has its new keys, or will have them once the file is taken."""
+        if self.is_history:
+            return False
+        return self.stage is Stage.TAKEN or (self.has_file and not self.is_withdrawn)
+
+
+@dataclass(frozen=True)
+class Order:
+    """An operator's request for new keys. ``kind`` and ``reason`` identify it, so that a repetition starts nothing."""
+
+    kind: Cause
+    reason: str
+    created: str
+
+
+@dataclass(frozen=True)
+class Revocation:
+    """Certificates of a key that have yet to be revoked.
+
+    Attributes:
+        digest: The fingerprint of the one certificate; empty for all of the key's.
+        waits: It is revoked only once the person's new keys are ready.
+    """
+
+    key_id: str
+    reason: str
+    digest: str = ""
+    waits: bool = False
+
+
+@dataclass(frozen=True)
+class Person:
+    """A person's state.
+
+    Attributes:
+        station: The host whose list has the person.
+        entries: The names of the entries of ``keyops_people_keys`` that apply to the person.
+        former_addresses: The other addresses that the person has had.
+        former_owners: The other key owners whose keys belong to the person's history.
+        left: The date from the list, once the departure is recorded; otherwise empty.
+        current_from: The keys of deliveries with a lower number are no longer current.
+        deliveries: Oldest first. Those that are finished and have expired are dropped.
+        former_key_ids: The keys in the files of dropped deliveries.
+        unused_key_ids: The keys that were generated for the person, and never written to a file.
+        revision: The number of the note that has this state, or from which it was derived; 0 for a new person.
+    """
+
+    id: str
+    name: str = ""
+    addresses: tuple[str, ...] = ()
+    station: str = ""
+    entries: tuple[str, ...] = ()
+    former_addresses: tuple[str, ...] = ()
+    former_owners: tuple[str, ...] = ()
+    left: str = ""
+    current_from: int = 0
+    deliveries: tuple[Delivery, ...] = ()
+    former_key_ids: tuple[str, ...] = ()
+    unused_key_ids: tuple[str, ...] = ()
+    orders: tuple[Order, ...] = ()
+    revocations: tuple[Revocation, ...] = ()
+    revision: int = field(default=0, compare=False)
+
+    @property
+    def normalized_id(self) -> str:
+        """The ID in the form in which IDs are compared."""
+        return departures.normalize(self.id)
+
+    @property
+    def next_number(self) -> int:
+        """The number of the person's next delivery."""
+        return self.deliveries[-1].number + 1 if self.deliveries else 1
+
+    def find_current(self) -> dict[str, tuple[Delivery, DeliveredKey]]:
+        """Return, by entry, the latest key that the person has or is about to take. It may be expired or revoked."""
+        supplying = [delivery for delivery in self.deliveries if delivery.supplies_keys]
+        return _select_latest(delivery for delivery in supplying if delivery.number >= self.current_from)
+
+    def find_taken(self) -> dict[str, tuple[Delivery, DeliveredKey]]:
+        """Return, by entry, the latest key whose file has left the station. It may be expired or revoked."""
+        supplying = [delivery for delivery in self.deliveries if delivery.supplies_keys]
+        return _select_latest(delivery for delivery in supplying if delivery.stage is Stage.TAKEN)
+
+    def list_delivered_key_ids(self) -> set[str]:
+        """Return the keys in all files that were ever written for the person, and the adopted ones."""
+        key_ids = set(self.former_key_ids)
+        for delivery in self.deliveries:
+            if delivery.has_file:
+                key_ids.update(key.key_id for key in delivery.keys)
+        return key_ids
+
+    def with_delivery(self, delivery: Delivery) -> Person:
+        """Return the person with a new delivery, or with a later state of one."""
+        by_number = {known.number: known for known in self.deliveries}
+        by_number[delivery.number] = delivery
+        return replace(self, deliveries=tuple(by_number.values()))
+
+    def with_revocations(self, revocations: Iterable[Revocation]) -> Person:
+        """Return the person with further certificates to revoke."""
+        return replace(self, revocations=tuple(dict.fromkeys([*self.revocations, *revocations])))
+
+
+def _select_latest(deliveries: Iterable[Delivery]) -> dict[str, tuple[Delivery, DeliveredKey]]:
+    latest = {}
+    for delivery in deliveries:
+        for key in delivery.keys:
+            latest[key.entry] = (delivery, key)
+    return latest
