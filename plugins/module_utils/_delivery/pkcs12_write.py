@@ -6,13 +6,16 @@
 cryptography writes only one key per file, so the structure is built here, with its ciphers. As in OpenSSL, NSS and
 Windows, the shrouded key bags are in an unencrypted part, and the certificates in one encrypted part. A key and its
 certificate have the same localKeyID (the first 20 bytes of the key ID) and friendly name; CA certificates have neither.
+The key's other certificates follow, with the same localKeyID. Each has a name of its own, because NSS does not give one
+name to two subjects.
 """
 
 from __future__ import annotations
 
+import hashlib
 import secrets
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_mac
@@ -43,12 +46,13 @@ BMP_STRING = 0x1E
 
 @dataclass(frozen=True)
 class Entry:
-    """A private key with its DER certificate and its bag attributes."""
+    """A private key with its current DER certificate, its bag attributes, and the other certificates that it has."""
 
     key: PrivateKey = field(repr=False)
     certificate: bytes | None
     friendly_name: str
     windows_provider: str | None = None
+    other_certificates: Sequence[bytes] = ()
 
 
 def write(
@@ -70,6 +74,11 @@ def write(
     for entry in entries:
         if entry.certificate:
             certificate_bags.append(_encode_certificate_bag(entry.certificate, _encode_bag_attributes(entry)))
+        for certificate in entry.other_certificates:
+            renamed = replace(
+                entry, friendly_name=f"{entry.friendly_name} {hashlib.sha256(certificate).hexdigest()[:8]}"
+            )
+            certificate_bags.append(_encode_certificate_bag(certificate, _encode_bag_attributes(renamed)))
     for certificate in chain:
         certificate_bags.append(_encode_certificate_bag(certificate, b""))
     for certificate, attributes in others:

@@ -294,6 +294,15 @@ def certificate_issuer(certificate_digest: str) -> str:
     return f"signing/issuer/{certificate_digest}"
 
 
+#: The prefix of the objects that record the chains of the CAs that have certified decryption keys.
+CA_CHAINS = "signing/chain/"
+
+
+def ca_chain(name: str) -> str:
+    """Return the vault path of a CA's certificate with its chain."""
+    return CA_CHAINS + name
+
+
 def key_owner(key_id: str, host_digest: str, number: int) -> str:
     """Return the vault path of a note that names the owner of a key on a host.
 

@@ -598,6 +598,7 @@ KINDS = (
         Damage.IGNORED,
         Merge.ADD,
     ),
+    Kind("ca_chain", "chain of a CA", "signing/chain/<id>", "keyops-ca-chain", _OBSERVERS, Damage.IGNORED, Merge.ADD),
     # What has left the vault.
     Kind(
         "delivery",

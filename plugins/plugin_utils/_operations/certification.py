@@ -79,6 +79,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     standing,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    ca_chains,
     issuer_notes,
     key_notes,
 )
@@ -382,6 +383,7 @@ def _record_issued_certificates(host: ManagedHost, plans: Sequence[CertificatePl
         return
     known_certificates = []
     issuer_ids = {}
+    chains = []
     for plan in plans:
         certificate = plan.new_certificate or plan.refused_certificate
         if certificate is None:
@@ -389,11 +391,14 @@ def _record_issued_certificates(host: ManagedHost, plans: Sequence[CertificatePl
         known = key_notes.parse_certificate(host.name, certificate.facts.der)
         if known is not None:
             known_certificates.append(known)
-        if plan.new_certificate and plan.item["issuer_id"] and plan.csr and plan.csr.usage in NONSIGNING:
-            issuer_ids[certificate.facts.der] = plan.item["issuer_id"]
+        if plan.new_certificate and plan.csr and plan.csr.usage in NONSIGNING:
+            chains.append([part.der for part in certificate.parts])
+            if plan.item["issuer_id"]:
+                issuer_ids[certificate.facts.der] = plan.item["issuer_id"]
     are_new = all(plan.refused_certificate is None for plan in plans)  # a refused one is found again by each run
     key_notes.add_certificates(host.vault, known_certificates, are_new)
     issuer_notes.add(host.vault, issuer_ids)
+    ca_chains.add(host.vault, chains)
 
 
 def _share_certificates(host: ManagedHost, plans: list[CertificatePlan]) -> list[CertificatePlan]:

@@ -1,0 +1,70 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Store the chains of the CAs that have certified decryption keys, which may be delivered when the CA is long gone.
+
+All certificates of a CA share one note, so the notes are few, and one listing finds those of any number of keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+_FORMAT = "keyops-ca-chain/1"
+_DIGITS = 32
+_MAX_NOTE_LENGTH = 256 * 1024
+
+
+def add(vault: Vault, chains: Iterable[Sequence[bytes]]) -> None:
+    """Store the chains that the vault lacks. Each is given as a key's DER certificate, followed by those of its CAs."""
+    texts_by_path = {}
+    for certificate, *ca_certificates in chains:
+        text = " ".join(map(canonical.encode_base64, ca_certificates))
+        if 0 < len(text) <= _MAX_NOTE_LENGTH:
+            name = _identify_issuer(certificate) + canonical.hash_bytes(text.encode())[:_DIGITS]
+            texts_by_path[paths.ca_chain(name)] = text
+    if not texts_by_path:
+        return
+    new_paths = texts_by_path.keys() - vault.exists(texts_by_path)
+    if new_paths:
+        vault.create({path: notes.dump(_FORMAT, certificates=texts_by_path[path]) for path in new_paths})
+
+
+def read(vault: Vault, certificates: Iterable[bytes]) -> dict[bytes, list[bytes]]:
+    """Return, for each DER certificate, the unverified certificates in all stored chains of the issuer it names."""
+    issuers = {certificate: _identify_issuer(certificate) for certificate in certificates}
+    if not issuers:
+        return {}
+    stored: dict[str, list[bytes]] = {issuer: [] for issuer in issuers.values()}
+    note_paths = [path for path in paging.walk_paths(vault, paths.CA_CHAINS) if _get_issuer(path) in stored]
+    for path, content in sorted(vault.read(note_paths).items()):
+        stored[_get_issuer(path)] += _parse(content)
+    return {certificate: stored[issuer] for certificate, issuer in issuers.items()}
+
+
+def _identify_issuer(certificate: bytes) -> str:
+    """Return a digest of the name and the key identifier of a DER certificate's issuer."""
+    name = certificate_parts.read(certificate, tolerant=True).fields[2].whole
+    _own, identifier = certificate_parts.read_key_identifiers(certificate)
+    return canonical.hash_bytes(name + identifier)[:_DIGITS]
+
+
+def _get_issuer(path: str) -> str:
+    return path.removeprefix(paths.CA_CHAINS)[:_DIGITS]
+
+
+def _parse(content: bytes) -> list[bytes]:
+    """Return the certificates in a note; none if it is invalid."""
+    note = notes.load(content, _FORMAT, ("certificates",))
+    try:
+        return [canonical.decode_base64(text) for text in note["certificates"].split()] if note else []
+    except FormatError:
+        return []
