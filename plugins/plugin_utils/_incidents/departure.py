@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.remaining_copies import Copy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import SUCCESSOR_SUFFIX
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
@@ -74,18 +74,34 @@ class Departure:
     check_mode: bool
     inventory: Sequence[str]
 
-    def record(self, items: Sequence[OwnedItem], hosts: Collection[str]) -> Outcome:
-        """Record the departure and the reported revocations. ``items`` are those of all hosts of the vault."""
-        known = KnownKeys(self.vault, hosts)
-        selected = owner_keys.select(known, items, self.owner)
+    def record(
+        self,
+        items: Sequence[OwnedItem],
+        hosts: Collection[str],
+        known: KnownKeys | None = None,
+        former_owners: Collection[str] | None = None,
+    ) -> Outcome:
+        """Record the departure and the reported revocations. ``items`` are those of all hosts of the vault.
+
+        Args:
+            known: The keys of these hosts' vault, if they were read for several departures.
+            former_owners: Given for a person of the playbook people, who need not have a key. The keys of these
+                owners end too. Only the ID is recorded as having left, so that an address can pass on. Serial
+                numbers in ``revoked_by_hand`` may then be other people's.
+        """
+        known = known or KnownKeys(self.vault, hosts)
+        selected = owner_keys.select(known, items, self.owner, former_owners or ())
         has_left = bool(standing.find_departed_owners(self.vault, [self.owner]))
         if not has_left:  # 1
-            self._require_person(known, selected, hosts)
+            self._require_no_host(known, hosts)
+            if former_owners is None and self.owner not in known.people:
+                self._require_known(selected)
             self._require_no_dependents(known, selected, items)
-        spared = self._spare_servers(known, selected, items, hosts)
-        revoked = revocations.group_by_status(
-            self.vault, selected.certificates, self.options["revoked"], self.options["revoked_by_hand"]
-        )
+        spared = self._spare_servers(known, selected, items)
+        serials = self.options["revoked_by_hand"]
+        if former_owners is not None:
+            serials = revocations.drop_other_serials(serials, serials, selected.certificates)
+        revoked = revocations.group_by_status(self.vault, selected.certificates, self.options["revoked"], serials)
 
         departures.set_unfinished(self.vault, self.owner, bool(revoked.list_remaining_steps()))
         if not has_left:  # 2
@@ -95,7 +111,7 @@ class Departure:
             self.log.write(_ACTION, "success", revocations.list_event_keys(selected.certificates, revoked))
             revocations.record(self.vault, selected.certificates, revoked)
 
-        once_owned = {key_id for key_id, owners in known.past_owners.items() if self.owner in owners}
+        once_owned = {key_id for key_id, owners in known.past_owners.items() if selected.owners & owners}
         once_owned -= spared.keys()
         copies = remaining_copies.find(self.vault, known, once_owned | selected.key_ids, set(hosts))
         own_copies = [copy for copy in copies if copy.key_id in selected.key_ids]
@@ -130,12 +146,15 @@ class Departure:
             self.log.write(_ACTION, "success", keys, f"{self.owner} has {state}: {reason}")
         departures.add_state(self.vault, self.owner, state, reason)
 
-    def _require_person(self, known: KnownKeys, selected: OwnerKeys, hosts: Collection[str]) -> None:
-        """Raise OptionError if the name is unknown, or is a host's, which owns all its keys by default."""
+    def _require_no_host(self, known: KnownKeys, hosts: Collection[str]) -> None:
+        """Raise OptionError if the name is a host's, which owns all its keys by default."""
         all_hosts = {statement.host for statement in known.latest.values()}.union(hosts)
         if self.owner in map(departures.normalize, all_hosts):
             remedy = offer("Name a person's key_owner or email address, or use the playbook retire_host", "correct")
             raise OptionError(f"departed_owner: {self.owner!r} is a host. {remedy}")
+
+    def _require_known(self, selected: OwnerKeys) -> None:
+        """Raise OptionError if no key or certificate has the name."""
         if self.owner not in selected.names:
             problem = f"neither the inventory nor the vault has a key or a personal certificate of {self.owner!r}"
             addresses = sorted(name for name in selected.names if name.startswith(f"{self.owner}@"))
@@ -152,7 +171,7 @@ class Departure:
             if item.is_absent:
                 continue
             current = known.list_keys_of(item)[-1:]
-            ends = self.owner in item.people or not ending.isdisjoint(current)
+            ends = selected.owners & item.people or not ending.isdisjoint(current)
             if (ends and item.has_services) or not of_cas.isdisjoint(current):
                 blocking.append(f"{item.host}:{item.location}")
         if blocking:
@@ -165,14 +184,12 @@ class Departure:
                 f"{escape_controls(', '.join(blocking))}. {offer(remedy, 'correct')}"
             )
 
-    def _spare_servers(
-        self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem], hosts: Collection[str]
-    ) -> dict[str, str]:
+    def _spare_servers(self, known: KnownKeys, selected: OwnerKeys, items: Sequence[OwnedItem]) -> dict[str, str]:
         """Take the certificates that a server may present out of ``selected``. Return a line for each key, by its ID.
 
         A certificate that identifies the person is never spared, nor is a key that an earlier call has ended.
         """
-        in_use, with_services = self._find_keys_in_use(known, items, hosts)
+        in_use, with_services = self._find_keys_in_use(known, items)
         ended = standing.find_departed_keys(self.vault, selected.key_ids)
         spared: dict[str, str] = {}
         for certificate in list(selected.certificates):
@@ -180,16 +197,14 @@ class Departure:
             if key_id not in in_use or key_id in ended:
                 continue
             names = certified_names.read_certificate(certificate.der)
-            is_personal = self.owner in names.list_people("")
+            is_personal = not selected.owners.isdisjoint(names.list_people(""))
             if names.is_server or (key_id in with_services and not is_personal):
                 selected.certificates.remove(certificate)
                 selected.key_ids.discard(key_id)
                 spared[key_id] = f"{spared.get(key_id, in_use[key_id])}; {certificate.summary}"
         return spared
 
-    def _find_keys_in_use(
-        self, known: KnownKeys, items: Sequence[OwnedItem], hosts: Collection[str]
-    ) -> tuple[dict[str, str], set[str]]:
+    def _find_keys_in_use(self, known: KnownKeys, items: Sequence[OwnedItem]) -> tuple[dict[str, str], set[str]]:
         """Return the host and location of each key in use by its ID, and the IDs of those that have services.
 
         The keys that runs have observed count too, because their items may be in the user's own plays.
@@ -203,7 +218,7 @@ class Departure:
                 in_use[key_ids[-1]] = f"{item.host}:{item.location}"
 
         with_services = set()
-        for host, keys in observed_keys.read_all(self.vault, hosts).items():
+        for host, keys in known.observed.items():
             for location, observed in keys.items():
                 if observed.certificate is None or spellings.choose(location, absent.get(host, [])):
                     continue
@@ -237,6 +252,7 @@ class Departure:
         uncertified = _describe_keys(known, copies, selected.key_ids - certified - disk_keys)
         uncertified += [f"{item.host}:{item.location}" for item in own_items if not known.list_keys_of(item)]
         related = [f"{name}: {certificate.summary}" for name, certificate in owner_keys.list_related(known, selected)]
+        related += owner_keys.list_same_address(known, selected, self.owner)
         return [
             ("Would be recorded as having left" if self.check_mode else "Has left", [self.owner]),
             *revoked.list_sections(self.check_mode),

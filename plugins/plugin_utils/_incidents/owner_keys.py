@@ -12,19 +12,24 @@
    that has the key can add certificates there.
 4. A personal certificate for the owner's address is selected, even if its key has another owner. That selects no other
    certificate of the key, because a host can forge such a certificate for any public key.
+5. No rule selects a key, or a certificate of a key, that belongs to another person of the playbook people.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence, Set
+from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, key_movements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     departures,
     key_notes,
+    observed_keys,
     owner_notes,
+    person_notes,
     records,
     signing_register,
 )
@@ -34,12 +39,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired
     parse_unexpired,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.certified_names import CertifiedNames
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 class KnownKeys:
-    """All keys and certificates that the vault knows.
+    """All keys and certificates that the vault knows. One instance serves any number of departures.
 
     Attributes:
         latest: By key ID, the statement of ownership that is in effect.
@@ -47,10 +53,14 @@ class KnownKeys:
         certificates: Every certificate in DER, including expired ones.
         archived_certificates: By key ID, those in its archive records.
         past_owners: By key ID, the normalized names of all owners that were ever recorded for it.
+        people: The people of the playbook people, by normalized ID.
     """
 
     def __init__(self, vault: Vault, hosts: Collection[str]) -> None:
         """Read the vault of these hosts, which has no index by owner. The duty archiver suffices."""
+        self._vault = vault
+        self._hosts = hosts
+        self.people, _damaged = person_notes.read_all(vault)
         self.archived: set[str] = set()
         self.certificates = {certificate.der for certificate in key_notes.iterate_certificates(vault)}
         self.archived_certificates: dict[str, set[bytes]] = {}
@@ -69,6 +79,56 @@ class KnownKeys:
         for statement in sorted(statements.values(), key=lambda statement: (statement.created, statement.location)):
             self.latest[statement.key_id] = statement
             self._add_location(statement)
+
+    @cached_property
+    def unexpired(self) -> list[tuple[Certificate, CertifiedNames]]:
+        """The unexpired certificates, each with its names."""
+        certificates = parse_unexpired(self.certificates)
+        return [(certificate, certified_names.read_certificate(certificate.der)) for certificate in certificates]
+
+    @cached_property
+    def certified_people(self) -> dict[str, frozenset[str]]:
+        """By key ID, the addresses that every certificate in the key's archive identifies."""
+        people = {}
+        for key_id, certificates in self.archived_certificates.items():
+            owner = self.latest[key_id].owner
+            identified = [certified_names.read_certificate(der).list_people(owner) for der in certificates]
+            if identified:
+                people[key_id] = frozenset.intersection(*identified)
+        return people
+
+    @cached_property
+    def person_ids(self) -> dict[str, set[str]]:
+        """By normalized owner, the ID that it is, or else the IDs of the people who have it as a former owner."""
+        person_ids: dict[str, set[str]] = {}
+        for person_id, person in self.people.items():
+            for owner in person.former_owners:
+                person_ids.setdefault(departures.normalize(owner), set()).add(person_id)
+        person_ids.update({person_id: {person_id} for person_id in self.people})
+        return person_ids
+
+    @cached_property
+    def recipients(self) -> dict[str, str]:
+        """By key ID, the ID of the person for whom the playbook people has generated the key."""
+        recipients = {}
+        for person_id, person in self.people.items():
+            recipients.update(dict.fromkeys(person.list_generated_key_ids(), person_id))
+        return recipients
+
+    @cached_property
+    def movements(self) -> Mapping[str, key_movements.Movements]:
+        """By host, the keys that have arrived there or left."""
+        return key_movements.read(self._vault, self._hosts).hosts
+
+    @cached_property
+    def expected(self) -> dict[str, dict[str, str]]:
+        """By host and location, the IDs of the archived keys that should be there."""
+        return holdings.find_archived_keys(self._vault, self._hosts)
+
+    @cached_property
+    def observed(self) -> Mapping[str, Mapping[str, observed_keys.ObservedKey]]:
+        """By host and location, the keys that runs have observed."""
+        return observed_keys.read_all(self._vault, self._hosts)
 
     def _read_proven(self, vault: Vault) -> dict[tuple[str, str], Ownership]:
         """Return, by key ID and host, what the signing register and the archive records say."""
@@ -127,6 +187,7 @@ class OwnerKeys:
     """What ends with a departure.
 
     Attributes:
+        owners: The normalized names whose keys end.
         key_ids: The owner's keys.
         certificates: The unexpired certificates to revoke.
         mentions: The unexpired certificates that have the owner's address, but are a server's, a CA's or a team's.
@@ -135,6 +196,7 @@ class OwnerKeys:
         names: All owners and personal addresses that the vault and the inventory know, normalized.
     """
 
+    owners: set[str] = field(default_factory=set)
     key_ids: set[str] = field(default_factory=set)
     certificates: list[Certificate] = field(default_factory=list)
     mentions: list[Certificate] = field(default_factory=list)
@@ -143,35 +205,69 @@ class OwnerKeys:
     names: set[str] = field(default_factory=set)
 
 
-def select(known: KnownKeys, items: Sequence[OwnedItem], owner: str) -> OwnerKeys:
-    """Return the keys and certificates of an owner, whose name is normalized. ``items`` are the whole inventory's."""
-    selected = OwnerKeys()
+def select(known: KnownKeys, items: Sequence[OwnedItem], owner: str, former_owners: Iterable[str] = ()) -> OwnerKeys:
+    """Return the keys and certificates of an owner, whose name is normalized. ``items`` are the whole inventory's.
+
+    Args:
+        former_owners: A person's further names. One that another person has too selects nothing.
+    """
+    selected = OwnerKeys({owner})
+    for name in map(departures.normalize, former_owners):
+        if known.person_ids.get(name, set()) <= {owner}:
+            selected.owners.add(name)
+    foreign = _list_keys_of_other_people(known, owner, selected.owners)  # 5
+
     for key_id, statement in known.latest.items():  # 1
         name = departures.normalize(statement.owner)
         selected.names.add(name)
-        if name == owner or _is_certified_only_for(known, statement, owner):  # 3
+        is_certified = not selected.owners.isdisjoint(known.certified_people.get(key_id, ()))  # 3
+        is_own = name in selected.owners or is_certified or known.recipients.get(key_id) == owner
+        if is_own and key_id not in foreign:
             selected.key_ids.add(key_id)
             selected.names.add(owner)
 
     for item in items:  # 2
         selected.names |= item.people
-        if owner in item.people:
-            selected.key_ids.update(_list_unowned_keys(known, item))
+        if selected.owners & item.people:
+            selected.key_ids.update(set(_list_unowned_keys(known, item)) - foreign)
 
-    for certificate in parse_unexpired(known.certificates):  # 4
-        names = certified_names.read_certificate(certificate.der)
+    for certificate, names in known.unexpired:  # 4
         ownership = known.latest.get(certificate.key_id)
         people = names.list_people(ownership.owner if ownership else "")
         selected.names |= people
-        if certificate.key_id in selected.key_ids or owner in people:
+        if certificate.key_id in foreign:
+            selected.still_certified.add(certificate.key_id)
+        elif certificate.key_id in selected.key_ids or selected.owners & people:
             selected.certificates.append(certificate)
-            continue
-        selected.still_certified.add(certificate.key_id)
-        if owner in names.addresses:
-            selected.mentions.append(certificate)
-        elif not people:
-            selected.anonymous.append(certificate)
+        else:
+            selected.still_certified.add(certificate.key_id)
+            if selected.owners & names.addresses:
+                selected.mentions.append(certificate)
+            elif not people:
+                selected.anonymous.append(certificate)
     return selected
+
+
+def _list_keys_of_other_people(known: KnownKeys, owner: str, own_names: Set[str]) -> set[str]:
+    """Return the IDs of the keys that were generated for another person, or whose owner is another person's name."""
+    foreign = {key_id for key_id, person_id in known.recipients.items() if person_id != owner}
+    other_names = known.person_ids.keys() - own_names
+    for key_id, statement in known.latest.items():
+        if key_id not in known.recipients and departures.normalize(statement.owner) in other_names:
+            foreign.add(key_id)
+    return foreign
+
+
+def list_same_address(known: KnownKeys, selected: OwnerKeys, owner: str) -> list[str]:
+    """Return a line for each personal certificate that has an address of a listed person, and is not selected."""
+    person = known.people.get(owner)
+    addresses = {*person.addresses, *person.former_addresses} if person else set()
+    lines = []
+    for certificate, names in known.unexpired:
+        ownership = known.latest.get(certificate.key_id)
+        if ownership and addresses & names.list_people(ownership.owner) and certificate not in selected.certificates:
+            lines.append(f"{ownership.owner}: {certificate.summary}")
+    return lines
 
 
 def list_related(known: KnownKeys, selected: OwnerKeys) -> list[tuple[str, Certificate]]:
@@ -190,15 +286,6 @@ def list_related(known: KnownKeys, selected: OwnerKeys) -> list[tuple[str, Certi
         if ownership and ownership.owner in other_names:
             related.append((ownership.owner, certificate))
     return related
-
-
-def _is_certified_only_for(known: KnownKeys, statement: Ownership, person: str) -> bool:
-    """Return whether a key's archive has certificates, and each identifies the person."""
-    certificates = known.archived_certificates.get(statement.key_id, ())
-    for der in certificates:
-        if person not in certified_names.read_certificate(der).list_people(statement.owner):
-            return False
-    return bool(certificates)
 
 
 def _list_unowned_keys(known: KnownKeys, item: OwnedItem) -> Iterable[str]:

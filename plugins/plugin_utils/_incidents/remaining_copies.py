@@ -15,7 +15,6 @@ from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, key_movements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import (
     SUCCESSOR_SUFFIX,
     Ownership,
@@ -42,12 +41,12 @@ def find(vault: Vault, known: KnownKeys, key_ids: Collection[str], hosts: Collec
     """Return each copy of these keys on these hosts that no run is known to have removed."""
     if not key_ids:
         return []
-    movements = key_movements.read(vault, hosts).hosts
+    movements = known.movements
     copies: set[Copy] = set()
     for host in hosts:
         copies.update(Copy(host, "", key_id) for key_id in movements[host].recovered.intersection(key_ids))
 
-    for host, expected in holdings.find_archived_keys(vault, hosts).items():
+    for host, expected in known.expected.items():
         for location, key_id in expected.items():
             if key_id in key_ids:
                 copies.add(Copy(host, location, key_id))

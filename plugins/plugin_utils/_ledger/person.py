@@ -231,6 +231,14 @@ class Person:
                 key_ids.update(key.key_id for key in delivery.keys)
         return key_ids
 
+    def list_generated_key_ids(self) -> set[str]:
+        """Return the keys that were generated for the listed deliveries, or in vain. No other person can have them."""
+        key_ids = set(self.unused_key_ids)
+        for delivery in self.deliveries:
+            if delivery.cause not in (Cause.HISTORY, Cause.ADOPTED):
+                key_ids.update(key.key_id for key in delivery.keys)
+        return key_ids
+
     def with_delivery(self, delivery: Delivery) -> Person:
         """Return the person with a new delivery, or with a later state of one."""
         by_number = {known.number: known for known in self.deliveries}
