@@ -49,7 +49,7 @@ HOST_LAYERS = [
     ["_rotation"],
     ["_archiving"],
     ["_key_recovery"],
-    ["_export"],
+    ["_export", "_people"],
     ["_inspection"],
     ["_stores"],
     ["_inspection.proposals"],

@@ -126,7 +126,7 @@ class Package(TypedDict):
 
 
 class PackRequest(TypedDict):
-    """The packages to write. One that is already written with the same keys and recipient stays as it is."""
+    """The packages to write. One stays as it is if its keys, recipient, profile, ID and file name are the same."""
 
     #: The help desk's DER certificate in base64, or None for plaintext pages.
     recipient: str | None

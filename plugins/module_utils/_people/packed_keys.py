@@ -1,0 +1,176 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Check the keys of a person's package, and collect their certificates.
+
+- Every key is a file of the package's own working directory, and is the key that the controller expects.
+- A decryption key must be one that may be archived (_usage/eligibility.py).
+- A signing key must be bound to its stated usage, which nothing contradicts. A history never has one.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmError,
+    ForeignCertificateRefused,
+    FormatError,
+    KeyNotFound,
+    SigningUsageRefused,
+    StateError,
+    UsageConflictRefused,
+    WrongKeyRecovered,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import load_validated
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import RESEND
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Package, PackedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+    eligibility,
+    evidence_gathering,
+    signing_evidence,
+    usages,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+
+
+@dataclass(frozen=True)
+class CheckedKey:
+    """A key that may be delivered.
+
+    Attributes:
+        certificates: The key's own, beginning with the installed one.
+        chain: The DER certificates of their CAs.
+        warnings: What is missing.
+    """
+
+    key: PrivateKey = field(repr=False)
+    usage: str
+    certificates: tuple[CertificateFacts, ...]
+    chain: tuple[bytes, ...]
+    warnings: tuple[str, ...]
+
+
+def read(package: Package, directory: str, state_dir: str) -> tuple[list[CheckedKey], list[str]]:
+    """Return the keys of a package with this working directory, and warnings.
+
+    Raises:
+        ArchiveRefusal: A key may not be delivered.
+        HostError, FormatError, WrongKeyRecovered, AlgorithmError: A key or certificate cannot be used.
+    """
+    items = package["keys"]
+    key_ids = {item["key_id"] for item in items}
+    if not items or len(key_ids) != len(items):
+        raise StateError(f"{directory}: a file needs at least one key, and each only once; {RESEND}")
+
+    is_history = package["page"]["is_history"]
+    keys = [_load(item, directory) for item in items]
+    subjects = []
+    for item, key in zip(items, keys):
+        named = _read_installed(item, is_history)
+        subjects.append(evidence_gathering.KeyToExamine(key.facts, item["key"], item["usage"] or None, named))
+    gathered = evidence_gathering.gather(subjects, state_dir)
+
+    checked_keys = []
+    warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
+    for item, key, evidence in zip(items, keys, gathered.evidence):
+        checked = _check(item, key, evidence, is_history)
+        checked_keys.append(checked)
+        warnings += checked.warnings
+    return checked_keys, warnings
+
+
+def _load(item: PackedKey, directory: str) -> PrivateKey:
+    """Load and validate a key of the working directory. A link could stand for a key that is used elsewhere."""
+    path = item["key"]
+    if os.path.dirname(path) != directory or not path.endswith(".key"):
+        raise StateError(f"{path}: it is not delivered, because it is not a key file in {directory}; {RESEND}")
+    if not os.path.lexists(path):
+        raise KeyNotFound(f"there is no key at {path}; {RESEND}")
+    if os.path.islink(path) or (item["usage"] in usages.SIGNING and os.stat(path).st_nlink > 1):
+        raise StateError(f"{path}: it is not delivered, because it is a link; remove it, and {RESEND}")
+
+    key, _library_key = load_validated(path, None)
+    if key.facts.key_id != item["key_id"]:
+        raise WrongKeyRecovered(f"{path}: it has another key than {item['key_id'][:16]}; move it away, and {RESEND}")
+    if _algorithms.can_only_agree(key.facts.algorithm):
+        raise AlgorithmError(
+            f"{path}: few programs can import {key.facts.algorithm} from PKCS#12; deliver this key with "
+            "keyops_exports and format: pkcs8"
+        )
+    return key
+
+
+def _read_installed(item: PackedKey, is_history: bool) -> tuple[CertificateFacts, ...]:
+    """Return the content of a key's certificate file, which only a recovered key may lack."""
+    if is_history and not os.path.lexists(item["certificate"]):
+        return ()
+    installed = evidence_gathering.read_named_certificates([item["certificate"]])
+    if not any(_certifies(facts, item["key_id"]) for facts in installed):
+        raise ForeignCertificateRefused(f"{item['certificate']} holds no certificate of {item['key']}; {RESEND}")
+    return installed
+
+
+def _check(item: PackedKey, key: PrivateKey, evidence: Evidence, is_history: bool) -> CheckedKey:
+    """Check that a key may be delivered, and select its certificates."""
+    key_id = item["key_id"]
+    more = _parse_certificates(item["more_certificates"])
+    usage = _check_usage(item, replace(evidence, nearby=(*evidence.nearby, *more)), is_history)
+
+    by_der = {facts.der: facts for facts in (*evidence.named, *more) if facts.kind == certificate_parts.CERTIFICATE}
+    candidates = list(by_der.values())
+    certificates = tuple(facts for facts in candidates if facts.key_id == key_id)
+    warnings = []
+    if not certificates:
+        warnings.append(f"no certificate of key {key_id[:16]} is known, and most programs cannot import such a key")
+
+    chain: list[bytes] = []
+    for certificate in certificates:
+        issuers = key_certificates.find_chain(certificate, candidates)
+        chain += issuers
+        if not issuers and not _is_self_issued(certificate):
+            warnings.append(f"the file lacks the certificate of a CA that has certified key {key_id[:16]}")
+    return CheckedKey(key, usage, certificates, tuple(chain), tuple(dict.fromkeys(warnings)))
+
+
+def _check_usage(item: PackedKey, evidence: Evidence, is_history: bool) -> str:
+    """Return a key's usage, or raise ArchiveRefusal if the key may not be delivered."""
+    usage = item["usage"]
+    if usage not in usages.SIGNING:
+        return eligibility.check_archivable(evidence)
+
+    if is_history:
+        raise SigningUsageRefused(f"{item['key']}: a signing key is never part of a person's old keys; {RESEND}")
+    if evidence.facts.bound_usage != usage:
+        raise UsageConflictRefused(
+            f"{item['key']}: it is not delivered, because it was not generated for the usage {usage}; {RESEND}"
+        )
+    _algorithms.check_usage(usage, evidence.facts.algorithm)
+    signing_evidence.check(evidence, usage, item["key"])
+    return usage
+
+
+def _parse_certificates(texts: Sequence[str]) -> list[CertificateFacts]:
+    """Parse the PEM certificates from the vault."""
+    certificates = []
+    for text in texts:
+        try:
+            certificates += pem.read_contents(text, pem.CERTIFICATE)
+        except FormatError as error:
+            raise FormatError(f"a certificate from the vault is malformed: {error}") from error
+    return key_certificates.parse_all(certificates)
+
+
+def _certifies(facts: CertificateFacts, key_id: str) -> bool:
+    return facts.kind == certificate_parts.CERTIFICATE and facts.key_id == key_id
+
+
+def _is_self_issued(certificate: CertificateFacts) -> bool:
+    issuer, _validity, subject = certificate_parts.read(certificate.der, tolerant=True).fields[2:5]
+    return issuer.whole == subject.whole
