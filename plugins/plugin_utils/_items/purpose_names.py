@@ -114,7 +114,7 @@ def _parse(text: str) -> Name:
     if name is None and "://" in text:
         name = Name("URI", text)
     if name is None:
-        name = _parse_address(text) if "@" in text else _parse_host(text)
+        name = parse_address(text) if "@" in text else _parse_host(text)
     if name is None:
         raise OptionError(
             f"names: {text!r} is not a host name, a wildcard like *.example.com, an IP address, or an email address "
@@ -124,7 +124,7 @@ def _parse(text: str) -> Name:
     if name.kind == "DNS":
         name = Name("DNS", host_names.encode_host_name(name.value))
     elif name.kind == "email":
-        name = _parse_address(name.value) or name
+        name = parse_address(name.value) or name
     try:
         alternative_names.parse(f"{name.kind}:{name.value}")
     except OptionError as error:
@@ -138,7 +138,8 @@ def _split_prefix(text: str) -> Name | None:
     return Name(kind, value.strip()) if kind and colon else None
 
 
-def _parse_address(text: str) -> Name | None:
+def parse_address(text: str) -> Name | None:
+    """Parse an email address; None if a certificate cannot have it."""
     local_part, _at, domain = text.rpartition("@")
     host = _parse_host(domain)
     if not _LOCAL_PART.fullmatch(local_part) or host is None or host.kind != "DNS" or "*" in host.value:

@@ -81,7 +81,7 @@ def check_private_key(
     for item in items:
         if item["key"] in lost:
             continue
-        for violation in _evaluate_key_options(policy, item):
+        for violation in evaluate_key_options(policy, item):
             violations.append((item["key"], violation))
     if predicted:
         violations += _evaluate_prediction(policy, items, predicted)
@@ -115,7 +115,7 @@ def warn_about_existing_modes(
     return refuse_violations(violations)
 
 
-def _evaluate_key_options(policy: Policy, item: private_key.KeyItem) -> list[Violation]:
+def evaluate_key_options(policy: Policy, item: private_key.KeyItem) -> list[Violation]:
     """Return the policy violations that follow from a key's options alone."""
     usage = item["usage"]
     violations: list[Violation] = []

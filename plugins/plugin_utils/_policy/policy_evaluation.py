@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING, is_kem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
@@ -164,6 +164,21 @@ def evaluate_archive(policy: Policy, usage: str | None, archived: bool | None) -
     if rule.value == "required" and not archived:
         return (_build_violation(rule, usage, "the key is not archived", "archive it with key_archive"),)
     return ()
+
+
+def evaluate_delivery(policy: Policy, usage: str) -> Violations:
+    """Return a violation unless the rule ``export`` lets the playbook people write a new key to its owner's file.
+
+    This is the one rule that forbids something by its absence: the default for a signing usage is ``never``.
+    """
+    needed = "once" if usage in SIGNING else "allowed"
+    rule = policy.get_rules(usage).get("export")
+    if rule is None and usage in SIGNING:
+        rule = Rule("export", f"usages.{usage}", "never, its default", "", "high", enforced=True, origin="")
+    if rule is None or rule.value == needed:
+        return ()
+    remedy = f"set usages.{usage}.export: {needed} in the policy, or remove the entry"
+    return (_build_violation(rule, usage, "the key would be delivered in a file", remedy, "set to"),)
 
 
 def evaluate_recovery_groups(policy: Policy, usage: str | None, groups: Iterable[tuple[str, int, int]]) -> Violations:

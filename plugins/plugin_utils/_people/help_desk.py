@@ -1,0 +1,56 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Read the certificate to which the pages with the passwords are encrypted."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
+
+_VARIABLE = "keyops_people_passwords_to"
+_PLAINTEXT_VARIABLE = "keyops_people_plaintext_pages"
+#: No path is longer. Such a value may be a pasted key, which a message must not quote.
+_MAX_PATH_LENGTH = 1024
+
+
+def read_recipient(passwords_to: str | None, plaintext_pages: bool) -> bytes | None:
+    """Return the help desk's DER certificate, or None for plaintext pages.
+
+    Args:
+        passwords_to: A PEM certificate, or its path on the controller.
+
+    Raises:
+        OptionError: Both options are set, or neither; or the certificate is not valid for encryption today.
+    """
+    if passwords_to and plaintext_pages:
+        raise OptionError(f"{_VARIABLE}: it contradicts {_PLAINTEXT_VARIABLE}: true; remove one of them")
+    if plaintext_pages:
+        return None
+    if not passwords_to:
+        raise OptionError(
+            f"{_VARIABLE}: it is missing; set it to the help desk's encryption certificate, or set "
+            f"{_PLAINTEXT_VARIABLE}: true to leave the passwords readable on the station"
+        )
+
+    is_pasted = "-----" in passwords_to or "\n" in passwords_to or len(passwords_to) > _MAX_PATH_LENGTH
+    text = passwords_to if is_pasted else _read_file(controller_paths.resolve(passwords_to))
+    certificate = agent_certificate.read_certificate(text, _VARIABLE, times.now())
+    agent_certificate.check_can_encrypt(certificate, _VARIABLE)
+    return certificate
+
+
+def _read_file(path: str) -> bytes:
+    try:
+        existing = safe_files.read_existing(path, follow_links=True)
+    except FileError as error:
+        raise OptionError(f"{_VARIABLE}: {error}") from error
+    if existing is None:
+        raise OptionError(
+            f"{_VARIABLE}: {path} does not exist on the controller; a relative path starts where Ansible was started"
+        )
+    return existing.content
