@@ -54,6 +54,8 @@ if TYPE_CHECKING:  # both are imported lazily below
 DELIVERY_FORMAT = "keyops-delivery/1"
 POST_QUANTUM_DELIVERY_FORMAT = "keyops-delivery/2"
 _SIGNING_USAGES = signing_register.SIGNING_USAGES
+#: The values of the rule ``export`` that allow a token. Only the playbook people writes a file for ``once``.
+_TOKEN_VALUES = ("token", "once")
 _UNRECORDED_EXPORT_FIELDS = {"dest": str, "format": str, "key_ids": list, "digest": str, "message": str}
 _FACTS_ROW_FIELDS = {"dest": str, "format": str, "key_id": str, "usage": str}
 _MAX_PATH_LENGTH = 4096
@@ -142,8 +144,7 @@ def _list_exportable_signing_usages(rules: Mapping[str, Rule]) -> list[str]:
     usages = []
     for usage in _SIGNING_USAGES:
         rule = rules.get(usage)
-        # This is a released value of the policy's rule.
-        if rule is not None and rule.enforced and rule.value == "token":
+        if rule is not None and rule.enforced and rule.value in _TOKEN_VALUES:
             usages.append(usage)
     return usages
 
@@ -195,8 +196,8 @@ def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
     """Return a warning if a key's export violates the policy's rule; raise PolicyRefused if the rule is enforced."""
     if rule is None or rule.value == "allowed":
         return []
-    # The released rule and the released option ``format`` both name this kind of store.
-    if rule.value == "token" and row["format"] == "token":
+    # The released option ``format`` names this kind of store.
+    if rule.value in _TOKEN_VALUES and row["format"] == "token":
         return []
 
     restriction = "must not be exported" if rule.value == "never" else "may be exported only into a token"
