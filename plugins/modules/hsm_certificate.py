@@ -15,7 +15,8 @@ description:
   - Writes the certificate of a key onto the token that the key is on, with the key's ID and label. Programs that use
     smart cards look for it there.
   - The task fails if the certificate does not match the key. The key's previous certificate is removed from the token,
-    as is that of a deleted key with the same label, for example after a rotation.
+    as is that of a deleted key with the same label, for example after a rotation. The older certificates that
+    M(keyops.lifecycle.key_export) has delivered with the key stay.
 options:
   keys:
     description: The keys and their certificates.

@@ -26,6 +26,9 @@ description:
   - It is not an error if a key was exported earlier and has since been removed from this host, provided that the task
     specifies the same export.
   - If a vault is given, frozen keys and keys in its signing register are refused, and every export is logged.
+  - A PKCS#12 file or a token gets every certificate of each key and their chains, from the named files and the vault.
+    A warning names a missing issuer, and what a token cannot hold.
+  - If an export fails, the others are still written, and then the task fails.
 options:
   exports:
     description: The exports, one item per file or token.
@@ -94,7 +97,7 @@ options:
             default: false
           certificate:
             description: >-
-              Path of the key's certificate (PEM or DER). Any further certificates in the file are used as its chain.
+              Path of the key's certificate (PEM or DER). The file may also have older ones, and their chains.
               The certificate counts as evidence of the key's usage.
             type: path
           chain:
@@ -185,6 +188,13 @@ options:
           only in that file are lost. A private key in a format that this module does not export is never replaced.
         type: bool
         default: false
+      allow_banned:
+        description: >-
+          Return decryption keys that were reported as compromised to their owner, for reading old mail. The export's
+          owner must be the one in their archive. They stay banned, so they are never certified or used again.
+        type: bool
+        default: false
+        version_added: 1.4.0
       mode:
         description: >-
           Permissions of the files, in octal. If omitted, new files get V(0600) and existing files keep their mode.
@@ -274,8 +284,8 @@ withheld:
   elements: str
   version_added: 1.1.0
 results:
-  description: One item per item of O(exports) that is not in RV(withheld), in the same order.
-  returned: success
+  description: One item per item of O(exports) that has not failed and is not in RV(withheld), in the same order.
+  returned: success, or if only some exports have failed
   type: list
   elements: dict
   contains:
@@ -302,8 +312,8 @@ results:
       returned: success
     action:
       description: >-
-        One of V(created), V(replaced), V(adjusted) (mode or owner), V(kept) and V(delivered). V(delivered) means that
-        the key was exported earlier and has since been removed from this host.
+        One of V(created), V(replaced), V(adjusted) (mode, owner, or a token's certificates), V(kept) and V(delivered).
+        V(delivered) means that the key was exported earlier and has since been removed from this host.
       type: str
       returned: success
     changed:
@@ -350,6 +360,18 @@ results:
       description: Name of the message with the generated password in the vault.
       type: str
       returned: when the message was stored in the vault
+_finished:
+  description: Internal. The O(exports[].dest) of the exports that have succeeded.
+  returned: if only some exports have failed
+  type: list
+  elements: str
+  version_added: 1.4.0
+_needed_keys:
+  description: Internal. The paths of the keys that must stay on the host for the exports that have failed.
+  returned: if only some exports have failed
+  type: list
+  elements: str
+  version_added: 1.4.0
 error_class:
   description: Class of the error, stable across releases.
   returned: on failure
@@ -413,6 +435,7 @@ ARGUMENT_SPEC = {
             "extractable": {"type": "bool", "default": False},
             "accept_findings": {"type": "list", "elements": "str", "default": []},
             "force": {"type": "bool", "default": False},
+            "allow_banned": {"type": "bool", "default": False},
             "mode": {"type": "str"},
             "owner": {"type": "str"},
             "group": {"type": "str"},

@@ -83,7 +83,7 @@ ALLOWED = {
     "roles/agent/tasks/certificates.yml": SECRET_OPTIONS,
     "roles/agent/tasks/hand_over.yml": "places.yml is stored only for an agent with a card",
     "roles/agent/vars/main.yml": SECRET_OPTIONS,
-    "roles/deliver/tasks/main.yml": EXPORT_FORMAT,
+    "roles/deliver/tasks/finish.yml": EXPORT_FORMAT,
     "roles/recovery/tasks/requester.yml": "keyops_requester_key is generated only if it is a path",
     # Released results, errors and findings.
     "action/provisioned_keys.py": "the fact keyops_age_recipients",

@@ -12,6 +12,7 @@ import contextlib
 from collections.abc import Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, usages
@@ -42,4 +43,23 @@ def find_chain(certificate: CertificateFacts, candidates: Sequence[CertificateFa
     """Return the DER certificates of the CAs above a certificate, as far as they are among the candidates."""
     others = [candidate for candidate in candidates if candidate.key_id != certificate.key_id]
     path = ca_replies.build_path([certificate, *others], certificate.key_id)
-    return [issuer.der for issuer in path[1:]]
+    chain = []
+    for subject, issuer in zip(path, path[1:]):
+        _own, wanted = certificate_parts.read_key_identifiers(subject.der)
+        identifier, _above = certificate_parts.read_key_identifiers(issuer.der)
+        if wanted and identifier and wanted != identifier:  # a CA with the same name and another key
+            break
+        chain.append(issuer.der)
+    return chain
+
+
+def is_self_issued(certificate: bytes) -> bool:
+    """Return whether a DER certificate names its own subject as its issuer."""
+    issuer, _validity, subject = certificate_parts.read(certificate, tolerant=True).fields[2:5]
+    return issuer.whole == subject.whole
+
+
+def describe_certificate(certificate: bytes) -> str:
+    """Return a DER certificate's subject and serial number, for a message."""
+    description = describe.describe_certificate(certificate_reading.read_der(certificate, "a certificate"))
+    return f"{description['subject']} (serial {description['serial']})"

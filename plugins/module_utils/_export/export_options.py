@@ -11,7 +11,8 @@ The released option ``format`` chooses between a token and two file formats, eac
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import cast
 
@@ -24,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_mode
@@ -66,6 +68,7 @@ class ExportSpec:
         dest: The path of the file, or the URI of the key on a token.
         password_delivery: The delivery of the generated password, or None if no password is generated.
         envelope_certificate: The owner's DER certificate to which the whole file is encrypted, or None.
+        position: The item's index in ``exports``.
     """
 
     item: ExportItem = field(repr=False)
@@ -76,6 +79,7 @@ class ExportSpec:
     password_delivery: PasswordDelivery | None = None
     envelope_certificate: bytes | None = field(default=None, repr=False)
     mode: int | None = None
+    position: int = 0
 
     @property
     def password(self) -> str:
@@ -104,30 +108,39 @@ class ExportSpec:
         return self.password_delivery is None and self.envelope_certificate is None
 
 
-def read_specs(items: Sequence[ExportItem]) -> list[ExportSpec]:
-    """Validate the items of the option ``exports``, and check that no output overwrites an input or another output.
-
-    Raises:
-        OptionError, KeyReferenceError: An option is invalid; the message names it.
-    """
-    specs = [_read_spec(item) for item in items]
-
-    output_paths = [spec.dest for spec in specs]
-    for spec in specs:
-        if spec.password_delivery and spec.password_delivery.dest:
-            output_paths.append(spec.password_delivery.dest)
-    if len(set(output_paths)) != len(output_paths):
-        raise OptionError("exports: two of them would write the same file")
-
-    input_paths = set()
-    for item in items:
+def read_specs(items: Sequence[ExportItem], failures: ExportFailures) -> list[ExportSpec]:
+    """Return the valid items of the option ``exports``. No output may overwrite an input or another output."""
+    specs = []
+    input_paths: set[str] = set()
+    for position, item in enumerate(items):
         for key in item["keys"]:
-            for path in _list_input_paths(key):
-                input_paths.add(os.path.realpath(path))
-    for path in output_paths:
+            input_paths.update(map(os.path.realpath, _list_input_paths(key)))
+        if position not in failures:
+            with failures.catch(position):
+                specs.append(replace(_read_spec(item), position=position))
+
+    output_counts: Counter[str] = Counter()
+    for spec in specs:
+        output_counts.update(_list_output_paths(spec))
+    for spec in specs:
+        with failures.catch(spec.position):
+            _check_outputs(spec, output_counts, input_paths)
+    return [spec for spec in specs if spec.position not in failures]
+
+
+def _list_output_paths(spec: ExportSpec) -> list[str]:
+    if spec.password_delivery and spec.password_delivery.dest:
+        return [spec.dest, spec.password_delivery.dest]
+    return [spec.dest]
+
+
+def _check_outputs(spec: ExportSpec, output_counts: Counter[str], input_paths: Collection[str]) -> None:
+    """Raise OptionError if a file of an export is also written or read elsewhere in the task."""
+    for path in _list_output_paths(spec):
+        if output_counts[path] > 1:
+            raise OptionError("exports: two of them would write the same file")
         if os.path.realpath(path) in input_paths:
             raise OptionError(f"exports: {path} would be overwritten, but is also read as a key or certificate")
-    return specs
 
 
 def _list_input_paths(key: KeyItem) -> list[str]:
@@ -279,7 +292,5 @@ def require_writable(spec: ExportSpec) -> None:
         if certificate:
             sealing_certificates.read_certificate(certificate, f"{option}.certificate", times.now())
 
-    message_path = spec.password_delivery.dest if spec.password_delivery else None
-    for path in (spec.dest, message_path):
-        if path:
-            safe_files.check_target(path, spec.item["owner"], spec.item["group"])
+    for path in _list_output_paths(spec):
+        safe_files.check_target(path, spec.item["owner"], spec.item["group"])

@@ -19,12 +19,15 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
     export_profiles,
+    key_certificates,
     pkcs12_summary,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileError,
     KeyExists,
     KeyNotFound,
     KeyUnreadable,
+    OptionError,
     WrongPassphrase,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import (
@@ -53,8 +56,8 @@ class Plan:
     """The planned action for one export.
 
     Attributes:
-        action: ``created``, ``replaced``, ``adjusted`` (only mode or owner), ``kept``, or ``delivered`` (the key was
-            exported earlier, and has since been removed from this host).
+        action: ``created``, ``replaced``, ``adjusted`` (only mode, owner or a token's certificates), ``kept``, or
+            ``delivered`` (the key was exported earlier, and has since been removed from this host).
         facts: The public facts of the export after the action.
         before: The public facts of the existing file, or None.
         existing: The existing file at the destination.
@@ -117,18 +120,51 @@ def build_plan(spec: ExportSpec, sources: Sequence[SourceKey], history: tuple[Ex
         return replace(planned, action=action, before=before, existing=existing, facts=before)
 
     _require_nothing_lost(spec, sources, before)
-    require_writable(spec)
+    try:
+        require_writable(spec)
+    except (FileError, OptionError) as error:
+        if before is None or not _lacks_only_certificates(before, facts):
+            raise
+        warning = f"{spec.dest}: it lacks certificates of its keys or their CAs, and cannot be written again: {error}"
+        return replace(planned, action="kept", before=before, existing=existing, facts=before, warnings=(warning,))
     message = _read_existing_password_file(spec, history)
     return replace(planned, action="replaced", before=before, existing=existing, existing_password_file=message)
 
 
+def _lacks_only_certificates(before: ExportFacts, desired: ExportFacts) -> bool:
+    """Return whether a file is as desired but for further certificates, like one from an earlier release."""
+    if {**before, "keys": desired["keys"], "chain": desired["chain"]} != desired:
+        return False
+    if len(before["keys"]) != len(desired["keys"]) or not set(before["chain"]) <= set(desired["chain"]):
+        return False
+    return all(_is_recorded(key, before) for key in desired["keys"])
+
+
+def _is_recorded(key: ExportedKeyFacts, recorded: ExportFacts) -> bool:
+    """Return whether an export has a key with the same certificate and name, or without a certificate."""
+    uncertified_ids = [other["key_id"] for other in recorded["keys"] if other["certificate"] is None]
+    return key in recorded["keys"] or key["key_id"] in uncertified_ids
+
+
 def _warn_of_missing_certificates(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[str, ...]:
-    """Return a warning if a PKCS#12 file would have keys without a certificate."""
-    paths = [source.item["key"] for source in sources if source.facts and source.certificate is None]
-    if spec.format != "pkcs12" or not paths:
+    """Return warnings if an export would have keys without a certificate, or certificates without their issuers."""
+    if spec.format == "pkcs8":
         return ()
-    listed = ", ".join(paths)
-    return (f"{spec.dest}: {listed} is exported without a certificate, and most programs cannot import such a key",)
+    warnings = []
+    paths = [source.item["key"] for source in sources if source.facts and source.certificate is None]
+    if paths and spec.format == "pkcs12":
+        warnings.append(
+            f"{spec.dest}: {', '.join(paths)} is exported without a certificate, and most programs cannot import such "
+            "a key"
+        )
+    for source in sources:
+        if source.without_issuer:
+            listed = "; ".join(map(key_certificates.describe_certificate, source.without_issuer))
+            warnings.append(
+                f"{spec.dest}: it lacks the certificate of the CA that has issued {listed}; name that in the option "
+                f"chain of {source.item['key']}, or give it to the owner separately"
+            )
+    return tuple(warnings)
 
 
 def _warn_of_ml_kem_limits(spec: ExportSpec, sources: Sequence[SourceKey]) -> tuple[str, ...]:
@@ -167,7 +203,11 @@ def _plan_delivered(planned: Plan, removed_sources: Sequence[SourceKey]) -> Plan
     # The certificate of a removed key, and so its friendly name, may have been removed too.
     removed_key_ids = {source.key_id for source in removed_sources}
     present_keys = [key for key in planned.facts["keys"] if key["key_id"] not in removed_key_ids]
-    if desired_key_ids != exported_key_ids or differences or any(key not in recorded["keys"] for key in present_keys):
+    if (
+        desired_key_ids != exported_key_ids
+        or differences
+        or not all(_is_recorded(key, recorded) for key in present_keys)
+    ):
         raise KeyNotFound(
             f"{removed_sources[0].item['key']}: the key was exported to {planned.spec.dest} earlier and is no longer "
             f"on this host; the requested export differs ({', '.join(differences) or 'keys'}), so recover the key, or "

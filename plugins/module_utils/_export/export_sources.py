@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import hashlib
 import os
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, cast
 
@@ -29,12 +29,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, reference
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import KeyItem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import ExportRequest, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence, usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
@@ -63,7 +65,10 @@ class ProviderFact(TypedDict, total=False):
 
 
 class ExportFacts(ProviderFact):
-    """The public facts of an export. Certificates and recipients are given by their digests."""
+    """The public facts of an export. Certificates and recipients are given by their digests.
+
+    ``chain`` has all certificates but the keys' current ones.
+    """
 
     format: str
     profile: str | None
@@ -88,6 +93,8 @@ class SourceKey:
         certificate: The key's DER certificate, or None.
         chain: The DER certificates of its CAs.
         friendly_name: From the options, the certificate's common name or the file name.
+        other_certificates: The key's further DER certificates, which old mail may name.
+        without_issuer: The key's DER certificates whose issuers are not in ``chain``.
     """
 
     item: KeyItem = field(repr=False)
@@ -97,69 +104,70 @@ class SourceKey:
     certificate: bytes | None = field(default=None, repr=False)
     chain: tuple[bytes, ...] = field(default=(), repr=False)
     friendly_name: str = ""
+    other_certificates: tuple[bytes, ...] = field(default=(), repr=False)
+    without_issuer: tuple[bytes, ...] = field(default=(), repr=False)
 
 
-def read_sources(
-    specs: Sequence[ExportSpec],
-    histories: Sequence[tuple[_exports.ExportVersion, ...]],
-    state_dir: str,
-    signing_usages: Sequence[str],
-    missing_ok: bool,
-) -> tuple[list[list[SourceKey]], list[str]]:
+@dataclass(frozen=True)
+class Export:
+    """An export whose keys may be exported. ``history`` has the earlier exports to its destination."""
+
+    spec: ExportSpec
+    sources: Sequence[SourceKey]
+    history: tuple[_exports.ExportVersion, ...]
+
+
+def read_exports(
+    specs: Sequence[ExportSpec], request: ExportRequest, state_dir: str, missing_ok: bool, failures: ExportFailures
+) -> tuple[list[Export], list[str]]:
     """Read the private keys of all exports, and check that they may be exported.
 
     Only encryption keys may be exported to a file. A key's certificates, CSRs and SSH files show whether it signs.
 
     Args:
-        histories: For each export, the earlier exports to its destination.
         state_dir: The directory in which this host records the keys that it has archived.
-        signing_usages: The signing usages that the policy allows to be exported to a token.
         missing_ok: Whether to accept a missing key, because the same run might have generated it.
+        failures: Receives the error of each other export. A refusal has the class that archiving would raise.
 
     Returns:
-        The keys of each export, and warnings about files that could not be examined for signs of a key's usage.
-
-    Raises:
-        ArchiveRefusal: A key may not be exported. The class is the one that archiving would raise.
-        KeyNotFound, KeyUnreadable, WrongPassphrase, FileError, FormatError: A key or certificate cannot be used.
+        The exports without an error, and warnings about files that could not be examined for signs of a key's usage.
     """
-    spec_items = []
-    for spec in specs:
-        for item in spec.item["keys"]:
-            spec_items.append((spec, item))
-
     facts: dict[tuple[str, str | None], KeyFacts | None] = {}
-    for _spec, item in spec_items:
-        path, passphrase = _get_path_and_passphrase(item)
-        if (path, passphrase) not in facts:
-            facts[path, passphrase] = read_facts(path, passphrase)
+    subjects: dict[tuple[int, int], evidences.KeyToExamine] = {}
+    for spec in specs:
+        with failures.catch(spec.position):
+            for index, item in enumerate(spec.item["keys"]):
+                subject = _build_evidence_subject(item, facts)
+                if subject:
+                    subjects[spec.position, index] = subject
+    gathered = evidences.gather(list(subjects.values()), state_dir)
+    evidence = dict(zip(subjects, gathered.evidence))
 
-    subjects = [_build_evidence_subject(item, facts) for _spec, item in spec_items]
-    gathered = evidences.gather([subject for subject in subjects if subject], state_dir)
-
-    # There is one piece of evidence for each existing key, and one entry here for each item.
-    remaining_evidence = iter(gathered.evidence)
-    validated: list[SourceKey | None] = []
-    for (spec, item), subject in zip(spec_items, subjects):
-        if subject:
-            evidence = next(remaining_evidence)
-            validated.append(_validate_key(spec, item, evidence, signing_usages))
-        else:
-            validated.append(None)
-
-    remaining_sources = iter(validated)
-    sources_by_export = []
-    for spec, history in zip(specs, histories):
-        sources = []
-        for item in spec.item["keys"]:
-            source = next(remaining_sources)
-            if source is None:
-                source = _describe_missing_key(item, history, missing_ok)
-            sources.append(source)
-        sources_by_export.append(_assign_friendly_names(sources))
-
+    exports = []
+    for spec in specs:
+        if spec.position not in failures:
+            with failures.catch(spec.position):
+                exports.append(_read_export(spec, evidence, request, state_dir, missing_ok))
     warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
-    return sources_by_export, warnings
+    return exports, warnings
+
+
+def _read_export(
+    spec: ExportSpec,
+    evidence: Mapping[tuple[int, int], Evidence],
+    request: ExportRequest,
+    state_dir: str,
+    missing_ok: bool,
+) -> Export:
+    """Validate the keys of one export. ``evidence`` has the existing keys, by the positions of export and key."""
+    history = _exports.read(state_dir, spec.dest)
+    sources = []
+    for index, item in enumerate(spec.item["keys"]):
+        if (spec.position, index) in evidence:
+            sources.append(_validate_key(spec, item, evidence[spec.position, index], request))
+        else:
+            sources.append(_describe_missing_key(item, history, missing_ok))
+    return Export(spec, _assign_friendly_names(sources), history)
 
 
 def _get_path_and_passphrase(item: KeyItem) -> tuple[str, str | None]:
@@ -172,9 +180,11 @@ def _build_evidence_subject(
 ) -> evidences.KeyToExamine | None:
     """Describe a key for the search for certificates and other signs of its usage; None if its file does not exist.
 
-    ``facts_by_file`` has the public key and algorithm of each key file, by path and passphrase.
+    ``facts_by_file`` caches the public key and algorithm of each key file, by path and passphrase.
     """
     path, passphrase = _get_path_and_passphrase(item)
+    if (path, passphrase) not in facts_by_file:
+        facts_by_file[path, passphrase] = read_facts(path, passphrase)
     facts = facts_by_file[path, passphrase]
     if facts is None:
         return None
@@ -188,12 +198,12 @@ def _build_evidence_subject(
     return evidences.KeyToExamine(facts, path, item["usage"], certificates, item["accept_declared_usage"])
 
 
-def _validate_key(spec: ExportSpec, item: KeyItem, evidence: Evidence, signing_usages: Sequence[str]) -> SourceKey:
+def _validate_key(spec: ExportSpec, item: KeyItem, evidence: Evidence, request: ExportRequest) -> SourceKey:
     """Check that a key may be exported, and return it with its usage, certificate and chain.
 
     Args:
         evidence: The certificates and other signs of whether the key encrypts or signs.
-        signing_usages: The signing usages that the policy allows to be exported to a token.
+        request: What the policy allows, and the vault's certificates.
     """
     facts = evidence.facts
     if spec.format == "pkcs12" and _algorithms.can_only_agree(facts.algorithm):
@@ -206,7 +216,7 @@ def _validate_key(spec: ExportSpec, item: KeyItem, evidence: Evidence, signing_u
     try:
         usage = eligibility.check_archivable(evidence)
     except ArchiveRefusal as refusal:
-        signing_usage = _find_signing_usage(spec, item, evidence, signing_usages)
+        signing_usage = _find_signing_usage(spec, item, evidence, request["signing"])
         if signing_usage is None:
             raise type(refusal)(
                 f"{item['key']}: it is not exported. {refusal} (A key that cannot be archived cannot be exported; a "
@@ -215,16 +225,21 @@ def _validate_key(spec: ExportSpec, item: KeyItem, evidence: Evidence, signing_u
         usage = signing_usage
 
     given = [certificate for certificate in evidence.named if certificate.kind == certificate_parts.CERTIFICATE]
-    key_certificates = [certificate.der for certificate in given if certificate.key_id == facts.key_id]
-    if item["certificate"] and not key_certificates:
+    if item["certificate"] and not any(certificate.key_id == facts.key_id for certificate in given):
         raise ForeignCertificateRefused(f"certificate: {item['certificate']} holds no certificate of {item['key']}")
 
-    ca_certificates: list[bytes] = []
-    for certificate in (*given, *chain):
-        if certificate.der not in key_certificates and certificate.der not in ca_certificates:
-            ca_certificates.append(certificate.der)
-    key_certificate = key_certificates[0] if key_certificates else None
-    return SourceKey(item, facts, facts.key_id, usage, key_certificate, tuple(ca_certificates))
+    from_vault = request.get("certificates", {}).get(facts.key_id, [])
+    chosen = export_certificates.choose(evidence, (*given, *chain), from_vault)
+    return SourceKey(
+        item,
+        facts,
+        facts.key_id,
+        usage,
+        certificate=chosen.own[0] if chosen.own else None,
+        chain=chosen.chain,
+        other_certificates=chosen.own[1:],
+        without_issuer=chosen.without_issuer,
+    )
 
 
 def _find_signing_usage(
@@ -321,7 +336,10 @@ def describe_export(spec: ExportSpec, sources: Sequence[SourceKey]) -> ExportFac
         **describe_provider(spec.item["windows_provider"]),
     }
     if spec.format == "pkcs12":
-        facts["chain"] = sorted(_compute_sha256(certificate) for certificate in list_ca_certificates(sources))
+        further = list_ca_certificates(sources)
+        for source in sources:
+            further += source.other_certificates
+        facts["chain"] = list_digests(further)
     if spec.password_delivery:
         facts["password_to"] = _compute_sha256(spec.password_delivery.recipient)
     if spec.envelope_certificate:
@@ -342,7 +360,9 @@ def _describe_key(spec: ExportSpec, source: SourceKey) -> ExportedKeyFacts:
 
 def list_ca_certificates(sources: Sequence[SourceKey]) -> list[bytes]:
     """Return the DER certificates of the keys' chains in order, without duplicates and the keys' own certificates."""
-    included = {source.certificate for source in sources}
+    included: set[bytes | None] = set()
+    for source in sources:
+        included.update((source.certificate, *source.other_certificates))
     certificates = []
     for source in sources:
         for certificate in source.chain:
@@ -370,6 +390,11 @@ def get_mac_name(spec: ExportSpec) -> str | None:
     if spec.format != "pkcs12":
         return None
     return f"{spec.mac}-{spec.profile.mac_hash}"
+
+
+def list_digests(certificates: Iterable[bytes]) -> list[str]:
+    """Return the sorted digests of DER certificates."""
+    return sorted(map(_compute_sha256, certificates))
 
 
 def _compute_sha256(data: bytes) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Optional, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
+    ErrorRow,
     ExistingKeyItem,
     PolicyOptions,
     StateDirOptions,
@@ -57,6 +58,7 @@ class ExportItem(TypedDict):
     extractable: bool
     accept_findings: list[str]
     force: bool
+    allow_banned: bool
     mode: str | None
     owner: str | None
     group: str | None
@@ -70,15 +72,40 @@ class Options(PolicyOptions, StateDirOptions):
     key_owners: dict[str, str]
 
 
-class ExportRequest(TypedDict):
+class _OptionalRequest(TypedDict, total=False):
+    """What the controller has found out about the exports."""
+
+    #: The positions in ``exports`` of those that have failed.
+    skipped: list[int]
+    #: By key ID, the vault's PEM certificates of the key and of its CAs.
+    certificates: dict[str, list[str]]
+
+
+class ExportRequest(_OptionalRequest):
     """The signing usages that the policy allows to be exported to a token."""
 
     signing: list[str]
 
 
-class FactsRow(TypedDict):
-    """An existing key of one export."""
+class FailedExport(TypedDict):
+    """The error of the export at a position in ``exports``."""
 
+    position: int
+    error: ErrorRow
+
+
+class Failures(TypedDict, total=False):
+    """The exports that have failed in a step, if any have. They have no rows."""
+
+    failed: list[FailedExport]
+
+
+class FactsRow(TypedDict):
+    """An existing key of the export at a position in ``exports``."""
+
+    position: int
+    #: In base64, the key's certificates and those of their CAs in the export's files.
+    local_certificates: list[str]
     dest: str
     format: str
     key_id: str
@@ -127,7 +154,7 @@ class UnrecordedExport(TypedDict):
     message: str  # the encrypted password for the vault in base64, or empty
 
 
-class ExportReply(TypedDict):
+class ExportReply(Failures):
     """The exports that the controller must record, the oldest of each destination first."""
 
     untold: list[UnrecordedExport]
@@ -139,6 +166,6 @@ class CloseRequest(TypedDict):
     told: list[str]
 
 
-FACTS: Step[ExportRequest, None, FactsRow] = Step("facts")
+FACTS: Step[ExportRequest, Failures, FactsRow] = Step("facts")
 EXPORT: Step[ExportRequest, ExportReply, Row] = Step("export")
 CLOSE: Step[CloseRequest, None, None] = Step("close")

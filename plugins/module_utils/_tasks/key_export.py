@@ -5,8 +5,8 @@
 
 Only this module deliberately copies a private key out of its file (delivery.md), and a file always has a password:
 
-1. Everything is read, validated (export_sources.py) and compared (export_plan.py) before anything is written. After
-   any error, nothing is written.
+1. An export is read, validated (export_sources.py) and compared (export_plan.py) before any of it is written. Its error
+   holds back no other export.
 2. Without ``force``, no existing content that would be lost is replaced.
 3. The export history is written first, then the message with a generated password, and then the file, so the next run
    can continue after any interruption. Results, relays and the history contain a generated password only encrypted to
@@ -20,7 +20,6 @@ The released option ``format`` chooses between a token and two file formats, eac
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -45,9 +44,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._export import (
     export_recipients,
     export_sources,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_plan import Plan
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import ExportFacts, SourceKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import (
+    Export,
+    ExportFacts,
+    SourceKey,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import ExportVersion
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -77,63 +81,101 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     if task.step == protocol.CLOSE.name:
         return _mark_recorded(state_dir, task.read_relay(protocol.CLOSE)["told"])
 
-    specs = export_options.read_specs(task.params["exports"])
-    histories = [_exports.read(state_dir, spec.dest) for spec in specs]
-    request = task.read_relay(protocol.EXPORT)  # FACTS has the same relay
-    signing_usages = request.get("signing", []) if request else []
-    sources_by_export, warnings = export_sources.read_sources(
-        specs, histories, state_dir, signing_usages, task.presumes_keys
-    )
+    request = task.read_relay(protocol.EXPORT) or protocol.ExportRequest(signing=[])  # FACTS has the same relay
+    failures = ExportFailures(task.params["exports"], request.get("skipped", ()))
+    specs = export_options.read_specs(task.params["exports"], failures)
+    exports, warnings = export_sources.read_exports(specs, request, state_dir, task.presumes_keys, failures)
     if task.step == protocol.FACTS.name:
-        return _list_facts(specs, sources_by_export)
+        return FlowResult(False, _list_facts(exports), relay=failures.report())
 
-    plans = []
-    rows = []
-    with _open_tokens(task, specs, state_dir) as tokens:
-        for spec, sources, history in zip(specs, sources_by_export, histories):
-            plans.append(export_plan.build_plan(spec, sources, history, tokens))
-        for plan in plans:
-            version = None
-            if not task.check_mode:
-                version = _apply_plan(plan, state_dir, tokens)
-            rows.append(_build_row(plan, version))
-            warnings.extend(plan.warnings)
+    files = [export for export in exports if export.spec.format != "token"]
+    cards = [export for export in exports if export.spec.format == "token"]
+    finished = _export_all(files, None, state_dir, task.check_mode, failures)
+    finished += _export_to_tokens(cards, state_dir, task.check_mode, failures)
+    finished.sort(key=lambda pair: pair[0].spec.position)
+    plans = [plan for plan, _row in finished]
+    rows = [row for _plan, row in finished]
+    for plan in plans:
+        warnings.extend(plan.warnings)
 
-    unrecorded = [] if task.check_mode else _find_unrecorded(specs, state_dir)
+    unrecorded = [] if task.check_mode else _find_unrecorded([plan.spec for plan in plans], state_dir)
     changed = any(row["changed"] for row in rows)
-    reply = protocol.ExportReply(untold=unrecorded)
+    reply: protocol.ExportReply = {"untold": unrecorded, **failures.report()}
     return FlowResult(changed, rows, diff=_build_diffs(plans), relay=reply, warnings=warnings)
 
 
-def _list_facts(
-    specs: Sequence[ExportSpec], sources_by_export: Sequence[Sequence[SourceKey]]
-) -> FlowResult[None, protocol.FactsRow]:
-    """Return the key ID, usage and destination of each key to export that exists on this host."""
+def _list_facts(exports: Sequence[Export]) -> list[protocol.FactsRow]:
+    """Return a row for each key to export that exists on this host."""
     rows = []
-    for spec, sources in zip(specs, sources_by_export):
-        for source in sources:
-            if source.facts:
-                rows.append(_build_facts_row(spec, source))
-    return FlowResult(False, rows)
+    for export in exports:
+        rows += [_build_facts_row(export.spec, source) for source in export.sources if source.facts]
+    return rows
 
 
 def _build_facts_row(spec: ExportSpec, source: SourceKey) -> protocol.FactsRow:
-    """Return the destination, format, key ID and usage of one key to export."""
-    return {"dest": spec.dest, "format": spec.format, "key_id": str(source.key_id), "usage": source.usage}
+    """Return the destination, format, key ID, usage and certificates of one key to export."""
+    certificates = filter(None, (source.certificate, *source.other_certificates, *source.chain))
+    return {
+        "position": spec.position,
+        "dest": spec.dest,
+        "format": spec.format,
+        "key_id": str(source.key_id),
+        "usage": source.usage,
+        "local_certificates": list(map(canonical.encode_base64, certificates)),
+    }
 
 
-def _open_tokens(
-    task: HostTask[protocol.Options], specs: Sequence[ExportSpec], state_dir: str
-) -> contextlib.AbstractContextManager[Any]:
-    """Return a context manager that yields the open destination tokens, or None if all exports are files."""
-    token_specs = [spec for spec in specs if spec.format == "token"]
-    if not token_specs:
-        return contextlib.nullcontext()
-
+def _export_to_tokens(
+    exports: Sequence[Export], state_dir: str, check_mode: bool, failures: ExportFailures
+) -> list[tuple[Plan, protocol.Row]]:
+    """Open one destination token after the other, and return the exports that have succeeded."""
+    if not exports:
+        return []
     # Imported lazily, so that a host that only writes files loads no PKCS#11 code.
     from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import export as export_tokens
 
-    return export_tokens.open_destinations(token_specs, None if task.check_mode else state_dir)
+    finished = []
+    for specs in export_tokens.group_by_token([export.spec for export in exports]):
+        positions = [spec.position for spec in specs]
+        of_token = [export for export in exports if export.spec.position in positions]
+        with (
+            failures.catch(*positions),
+            export_tokens.open_destinations(specs, None if check_mode else state_dir) as tokens,
+        ):
+            finished += _export_all(of_token, tokens, state_dir, check_mode, failures)
+    return [(plan, row) for plan, row in finished if plan.spec.position not in failures]
+
+
+def _export_all(
+    exports: Sequence[Export], tokens: Any, state_dir: str, check_mode: bool, failures: ExportFailures
+) -> list[tuple[Plan, protocol.Row]]:
+    """Plan and write exports, and return those that have succeeded. ``tokens`` is None for files."""
+    finished = []
+    for export in exports:
+        with failures.catch(export.spec.position):
+            plan = export_plan.build_plan(export.spec, export.sources, export.history, tokens)
+            finished.append((plan, None if check_mode else _apply_plan(plan, state_dir, tokens)))
+
+    # The certificates come after all keys, for which a card might otherwise have no room left.
+    rows = []
+    for plan, version in finished:
+        with failures.catch(plan.spec.position):
+            completed = _complete_token(plan, tokens, check_mode) if tokens else plan
+            rows.append((completed, _build_row(completed, version)))
+    return rows
+
+
+def _complete_token(plan: Plan, tokens: Any, check_mode: bool) -> Plan:
+    """Give a token the further certificates of its key, and return the plan with what that has changed."""
+    if plan.action == "delivered":
+        return plan
+    completion = tokens.complete(plan.spec, plan.sources[0], check_mode)
+    facts = plan.facts.copy()
+    facts["chain"] = export_sources.list_digests(completion.held)
+    action = "adjusted" if completion.changed and plan.action == "kept" else plan.action
+    return replace(
+        plan, action=action, facts=facts, warnings=(*plan.warnings, *completion.list_warnings(plan.spec.dest))
+    )
 
 
 def _mark_recorded(state_dir: str, destinations: Sequence[str]) -> FlowResult[None, None]:
@@ -230,7 +272,10 @@ def _encrypt_with_password(plan: Plan, keys: Sequence[PrivateKey], password: str
 
     entries = []
     for key, source in zip(keys, plan.sources):
-        entries.append(pkcs12_write.Entry(key, source.certificate, source.friendly_name, spec.item["windows_provider"]))
+        provider = spec.item["windows_provider"]
+        entries.append(
+            pkcs12_write.Entry(key, source.certificate, source.friendly_name, provider, source.other_certificates)
+        )
     chain = export_sources.list_ca_certificates(plan.sources)
     mac = pkcs12_mac.Mac(spec.mac, spec.profile.mac_hash, spec.profile.iterations)
     return pkcs12_write.write(entries, chain, password, spec.profile, mac)

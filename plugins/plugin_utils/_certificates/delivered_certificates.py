@@ -2,14 +2,18 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find in the vault the certificates that go to a key's owner with the key."""
+"""Find in the vault the certificates that go to a key's owner with the key.
+
+Any host can claim a certificate. For an archived key, only the claims of the hosts that have archived it count.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Sequence
 from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
@@ -19,8 +23,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 def find(vault: Vault, key_ids: Collection[str]) -> dict[str, list[str]]:
     """Return for each key, in PEM, all its known certificates, newest first, and then those of their CAs."""
-    own = _find_own(vault, key_ids)
-    stored_chains = ca_chains.read(vault, [certificate.der for certificate in chain.from_iterable(own.values())])
+    noted: dict[str, list[key_notes.KnownCertificate]] = {key_id: [] for key_id in key_ids}
+    for note in key_notes.read_certificates(vault, noted):
+        noted[note.key_id].append(note)
+    revisions = records.read_valid(vault, noted)
+
+    own = {}
+    hosts: dict[bytes, set[str]] = {}
+    for key_id, notes in noted.items():
+        key_hosts = {revision.host for revision in revisions[key_id]} or {note.host for note in notes}
+        own[key_id] = _list_own(key_id, revisions[key_id], [note.der for note in notes if note.host in key_hosts])
+        hosts.update({certificate.der: key_hosts for certificate in own[key_id]})
+    stored_chains = ca_chains.read(vault, hosts)
     parsed_cas = {ca.der: ca for ca in key_certificates.parse_all(chain.from_iterable(stored_chains.values()))}
 
     found = {}
@@ -33,22 +47,25 @@ def find(vault: Vault, key_ids: Collection[str]) -> dict[str, list[str]]:
     return found
 
 
-def _find_own(vault: Vault, key_ids: Collection[str]) -> dict[str, list[CertificateFacts]]:
-    """Return each key's certificates, newest first.
+def _list_own(key_id: str, revisions: Sequence[Record], noted: Iterable[bytes]) -> list[CertificateFacts]:
+    """Return a key's certificates, newest first.
 
     The notes also have refused certificates. One with which an archived key could sign is left out.
     """
-    noted: dict[str, list[bytes]] = {key_id: [] for key_id in key_ids}
-    for note in key_notes.read_certificates(vault, noted):
-        noted[note.key_id].append(note.der)
-
-    revisions = records.read_valid(vault, key_ids)
-    own = {}
-    for key_id in key_ids:
-        archived = archived_certificates.list_for_key(revisions[key_id], key_id)
-        certificates = key_certificates.parse_all(archived_certificates.sort_newest_first({*archived, *noted[key_id]}))
-        own[key_id] = []
-        for certificate in certificates:
-            if not revisions[key_id] or certificate.der in archived or key_certificates.only_encrypts(certificate):
-                own[key_id].append(certificate)
+    archived = archived_certificates.list_for_key(revisions, key_id)
+    own = []
+    for certificate in key_certificates.parse_all(archived_certificates.sort_newest_first({*archived, *noted})):
+        if not revisions or certificate.der in archived or key_certificates.only_encrypts(certificate):
+            own.append(certificate)
     return own
+
+
+def remember_chains(vault: Vault, host: str, certificates_by_key: Iterable[tuple[str, Sequence[bytes]]]) -> None:
+    """Store the chains among the DER certificates that a host has for decryption keys, given with their IDs."""
+    chains = []
+    for key_id, certificates in certificates_by_key:
+        parsed = key_certificates.parse_all(certificates)
+        for certificate in parsed:
+            if certificate.key_id == key_id:
+                chains.append([certificate.der, *key_certificates.find_chain(certificate, parsed)])
+    ca_chains.add(vault, host, chains)

@@ -66,6 +66,7 @@ class Verdict:
             ordered until the operator removes the file.
         has_clock_conflict: The certificate is refused only because of the host's clock (clocks.py).
         not_before, not_after: The validity period of a certificate that may be used.
+        delivered_chain: The DER certificates of the CAs, if it is a decryption key's certificate.
     """
 
     digest: str
@@ -76,6 +77,7 @@ class Verdict:
     has_clock_conflict: bool = False
     not_before: str | None = None
     not_after: str | None = None
+    delivered_chain: tuple[bytes, ...] = ()
 
 
 def validate(
@@ -131,6 +133,7 @@ def validate(
         has_clock_conflict=conflict is not None,
         not_before=description["not_before"],
         not_after=description["not_after"],
+        delivered_chain=tuple(part.der for part in certificate.parts[1:]) if usage in usages.NONSIGNING else (),
     )
 
 

@@ -398,7 +398,7 @@ def _record_issued_certificates(host: ManagedHost, plans: Sequence[CertificatePl
     are_new = all(plan.refused_certificate is None for plan in plans)  # a refused one is found again by each run
     key_notes.add_certificates(host.vault, known_certificates, are_new)
     issuer_notes.add(host.vault, issuer_ids)
-    ca_chains.add(host.vault, chains)
+    ca_chains.add(host.vault, host.name, chains)
 
 
 def _share_certificates(host: ManagedHost, plans: list[CertificatePlan]) -> list[CertificatePlan]:

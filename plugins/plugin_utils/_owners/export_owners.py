@@ -6,28 +6,57 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import ExportItem, FactsRow, Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 def read(options: Options) -> dict[str, str]:
-    """Return each export's owner, or "", by its destination. Raise OptionError if its keys have several owners."""
-    key_owners = options["key_owners"]
+    """Return each export's owner by its destination; "" if it has none, or several."""
     owners = {}
     for export in options["exports"]:
-        names = {str(key_owners[key["key"]]) for key in export["keys"] if key_owners.get(key["key"])}
-        if len(names) > 1:
-            remedy = offer("Give each owner an export of their own", "correct")
-            raise OptionError(f"{export['dest']}: its keys belong to {' and '.join(sorted(names))}. {remedy}")
-        owners[export["dest"]] = names.pop() if names else options["key_owner"] or ""
+        names = _list_key_owners(options, export) or [options["key_owner"] or ""]
+        owners[export["dest"]] = names[0] if len(names) == 1 else ""
     return owners
+
+
+def require_one_owner(options: Options, export: ExportItem) -> None:
+    """Raise OptionError if the keys of an export have several owners."""
+    names = _list_key_owners(options, export)
+    if len(names) > 1:
+        remedy = offer("Give each owner an export of their own", "correct")
+        raise OptionError(f"{export['dest']}: its keys belong to {' and '.join(names)}. {remedy}")
+
+
+def _list_key_owners(options: Options, export: ExportItem) -> list[str]:
+    key_owners = options["key_owners"]
+    return sorted({str(key_owners[key["key"]]) for key in export["keys"] if key_owners.get(key["key"])})
+
+
+def check_banned_key(export: ExportItem, key: FactsRow, owner: str, revisions: Sequence[Record]) -> None:
+    """Raise BannedRefused unless a banned key only decrypts, and its export returns it to its owner on purpose."""
+    subject = escape_controls(f"a key for {key['dest']} (key {key['key_id'][:16]}...)")
+    problem = f"{subject}: reported as compromised, and permanently banned"
+    rotate = offer("run the playbook keyops.lifecycle.rotate", "run", playbook="rotate")
+    if key["usage"] not in usages.NONSIGNING:
+        raise BannedRefused(f"{problem}. Replace it: for keys in keyops_keys, {rotate}")
+    if not export["allow_banned"]:
+        allow = offer("add allow_banned: true to this export", "correct")
+        raise BannedRefused(
+            f"{problem}. To return it to its owner for reading old mail, {allow}. Otherwise replace it: for keys in "
+            f"keyops_keys, {rotate}"
+        )
+    if revisions and departures.normalize(revisions[-1].key_owner) != departures.normalize(owner):
+        remedy = offer("If the export is for that owner, name them as key_owner (keyops_key_owner)", "correct")
+        raise BannedRefused(f"{problem}. It goes back only to {escape_controls(revisions[-1].key_owner)}. {remedy}")
 
 
 def find_withheld(vault: Vault | None, owners: Mapping[str, str]) -> dict[str, str]:

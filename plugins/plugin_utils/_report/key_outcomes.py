@@ -301,7 +301,9 @@ def _read_deliver(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[O
     yield from _read_failure(variables, "__keyops_delivered")
     for row in _list_rows(variables, "__keyops_delivered"):
         if row["changed"]:
-            verb = "given new permissions in" if row["action"] == "adjusted" else "exported to"
+            verb = "exported to"
+            if row["action"] == "adjusted":
+                verb = "given new permissions in" if row["digest"] else "given more certificates on"
             yield from (Outcome(key, f"{verb} {row['dest']}") for key in row["keys"])
     yield from _read_result(variables, "__keyops_cards", "given its certificate")
     yield from _read_result(variables, "__keyops_cleared")

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_chains, key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
@@ -37,7 +37,7 @@ def install(state: RotationState) -> None:
         verdict = key.row["supplied"]
         state.warnings += verdict.warnings
         if not state.host.check_mode:
-            _note_certificate(state, verdict.der)  # first, so that a compromise finds it
+            _note_certificate(state, verdict.der, verdict.delivered_chain)  # first, so that a compromise finds it
             _run_step(state, key, INSTALL_SUPPLIED)
         state.mark_replaced(key.key, "renewed")
         state.end_step([key.key])
@@ -70,10 +70,11 @@ def _awaits_services(state: RotationState, key: str) -> bool:
     return key in state.items.served and (is_new or key in state.progress.outdated)
 
 
-def _note_certificate(state: RotationState, der: bytes) -> None:
+def _note_certificate(state: RotationState, der: bytes, chain: tuple[bytes, ...]) -> None:
     certificate = key_notes.parse_certificate(state.host.name, der)
     if state.host.vault is not None and certificate is not None:
         key_notes.add_certificates(state.host.vault, [certificate])
+        ca_chains.add(state.host.vault, state.host.name, [[der, *chain]])
 
 
 def _run_step(state: RotationState, key: PlannedKey, step: Step[SuppliedRequest, None, Any]) -> None:

@@ -41,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import c
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    ca_chains,
     key_notes,
     records,
     token_users,
@@ -294,12 +295,15 @@ def _locate_keys(job: Switching) -> dict[str, KeyLocation]:
 def _store_certificates(host: ManagedHost, rows: Iterable[CheckedRow]) -> None:
     """Store the validated certificates of the successor keys in the vault."""
     certificates = []
+    chains = []
     for row in rows:
         if "verdict" in row:
             certificate = key_notes.parse_certificate(host.name, row["verdict"].der)
             if certificate:
                 certificates.append(certificate)
+                chains.append([certificate.der, *row["verdict"].delivered_chain])
     key_notes.add_certificates(host.vault, certificates)
+    ca_chains.add(host.vault, host.name, chains)
 
 
 def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> Switched:

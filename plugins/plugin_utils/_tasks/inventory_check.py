@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import In
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inventory_check import Options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import stray_secrets, variable_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.wrapper_variables import VarsFile
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
@@ -107,6 +107,7 @@ def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
         messages.append(f"{message} ({_join_first_names(host_names)})")
     if any(_STRAY_WORDS in host.variables for host in hosts):
         messages.append(_report_cut_value(hosts))
+    messages += stray_secrets.list_warnings()
     rows = [asdict(mistake) for mistake in unknown + unarchived]
     return {"changed": False, "results": rows, "warnings": messages}
 

@@ -6,16 +6,18 @@
 
 1. The policy's rule ``export`` for a signing usage decides whether keys of that usage may be moved to tokens. Its rules
    for other usages are enforced here, after the host has reported each key's usage.
-2. With a vault, keys in the signing register are exported only as the policy allows, and frozen or banned keys never.
-3. The host exports the keys, and reports which of its exports the vault has not recorded. It does so on every run,
-   because an earlier run may have been interrupted.
+2. With a vault, keys in the signing register are exported only as the policy allows, and frozen keys never. A
+   banned decryption key goes only to its owner, with ``allow_banned``.
+3. The host exports the keys with the vault's certificates, and reports which of its exports the vault has not
+   recorded. It does so on every run, because an earlier run may have been interrupted.
 4. One event is logged for these exports, and one for every refusal. A generated password comes back encrypted to its
    owner and is stored in the vault; then the host deletes its copy.
+5. The task fails if an export has, once all others are done.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -27,25 +29,32 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     PolicyRefused,
     UsageConflictRefused,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import check_against_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import stray_secrets
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostFailed,
     HostReply,
     add_warnings,
     explain_malformed_reply,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import delivered_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, host_claims, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    records,
     signing_register,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import export_owners
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import export_owners, failed_exports
 
 if TYPE_CHECKING:  # both are imported lazily below
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
@@ -57,18 +66,22 @@ _SIGNING_USAGES = signing_register.SIGNING_USAGES
 #: The values of the rule ``export`` that allow a token. Only the playbook people writes a file for ``once``.
 _TOKEN_VALUES = ("token", "once")
 _UNRECORDED_EXPORT_FIELDS = {"dest": str, "format": str, "key_ids": list, "digest": str, "message": str}
-_FACTS_ROW_FIELDS = {"dest": str, "format": str, "key_id": str, "usage": str}
+_FACTS_ROW_FIELDS = {
+    "position": int,
+    "dest": str,
+    "format": str,
+    "key_id": str,
+    "usage": str,
+    "local_certificates": list,
+}
 _MAX_PATH_LENGTH = 4096
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Check that the keys may be exported, have the host export them, and record the exports in the vault."""
     owners = export_owners.read(task.params)
-    for item in task.params["exports"]:
-        password_to = item["password_to"]
-        if password_to and password_to.get("vault") and (task.vault is None or not owners[item["dest"]]):
-            raise OptionError("password_to.vault: it needs vault: and key_owner:")
-
+    for warning in stray_secrets.list_warnings():
+        task.warn(warning)
     if not owners:
         task.warn(f"{task.host}: exports (keyops_exports) is empty, so no key is delivered")
     withheld = export_owners.find_withheld(task.vault, owners)
@@ -78,18 +91,21 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         task = replace(task, params=params, send=partial(task.send, exports=params["exports"]))
     result = _export(task, owners)
     result["withheld"] = list(withheld)
-    return add_warnings(result, list(withheld.values()))
+    result = add_warnings(result, list(withheld.values()))
+    if result.get("failed"):
+        raise HostFailed(result)
+    return result
 
 
 def _add_owners(
-    task: ControllerTask[protocol.Options],
     reply: HostReply[protocol.ExportReply, protocol.Row],
+    exports: Sequence[protocol.ExportItem],
     owners: Mapping[str, str],
 ) -> TaskResult:
     """Return the host's result with each export's owner. Rows are matched by order, since the host completes URIs."""
     rows = []
     with explain_malformed_reply("its exports"):
-        for export, row in zip(task.params["exports"], reply.results):
+        for export, row in zip(exports, reply.results):
             if not isinstance(row, dict) or not isinstance(row.get("dest"), str):
                 raise FormatError("a row of results has no dest")
             rows.append({**row, "key_owner": owners[export["dest"]]})
@@ -97,30 +113,64 @@ def _add_owners(
 
 
 def _export(task: ControllerTask[protocol.Options], owners: Mapping[str, str]) -> TaskResult:
-    """Run the steps for the task's exports. ``owners`` is by destination."""
+    """Run the steps for the task's exports, and return the result, which may be a failure.
 
-    kem_recipients = _read_post_quantum_recipients(task.params["exports"])
+    ``owners`` is by destination.
+    """
+    items = task.params["exports"]
+    failures = ExportFailures(items)
+    kem_recipients = _check_options(task, owners, failures)
+    failures.report()  # if no export is left, nothing is logged
     rules = _read_export_rules(task)
-    signing_usages = _list_exportable_signing_usages(rules)
-    request = protocol.ExportRequest(signing=signing_usages)
-
-    if task.vault is None:
-        warnings = []
-        if rules:
-            warnings = _check_export_allowed(task, rules, signing_usages)
-        reply = task.call(protocol.EXPORT, request)
-        return add_warnings(_add_owners(task, reply, owners), warnings)
-
-    if not task.check_mode:
+    request = protocol.ExportRequest(signing=_list_exportable_signing_usages(rules))
+    if task.vault is not None and not task.check_mode:
         task.vault.require_writable()
-    with task.log.refusals_recorded("export", []):
-        warnings = _check_export_allowed(task, rules, signing_usages)  # 1, 2
-        reply = task.call(protocol.EXPORT, request)  # 3
 
-    result = add_warnings(_add_owners(task, reply, owners), warnings)
-    if not task.check_mode:
+    with task.log.refusals_recorded("export", []):
+        keys = _list_keys(task, request, failures) if rules or task.vault is not None else []
+        warnings = _apply_export_rules(rules, keys, failures)  # 1
+        if task.vault is not None:
+            _check_standing(task, owners, keys, request["signing"], failures)  # 2
+            request["certificates"] = _exchange_certificates(task, keys, failures)
+        reply: HostReply[protocol.ExportReply, protocol.Row]
+        if items and len(failures.errors) == len(items):
+            reply = HostReply(False, [], {"untold": []}, {"changed": False})
+        else:
+            reply = task.call(protocol.EXPORT, {**request, "skipped": sorted(failures.errors)})  # 3
+            failed_exports.add_reported(failures, reply.relay, len(items))
+
+    finished = [item for position, item in enumerate(items) if position not in failures]
+    result = add_warnings(_add_owners(reply, finished, owners), warnings)
+    if task.vault is not None and not task.check_mode:
         _record_exports(task, _read_unrecorded_exports(reply), result, kem_recipients)  # 4
+    if failures.errors:
+        result["_finished"] = [item["dest"] for item in finished]
+        result["_needed_keys"] = failed_exports.list_needed_keys(items, failures, keys, result["results"])
+        result.update(_log_failures(task, failures).build_result())  # 5
     return result
+
+
+def _check_options(
+    task: ControllerTask[protocol.Options], owners: Mapping[str, str], failures: ExportFailures
+) -> dict[str, KemRecipient]:
+    """Check the options that only the controller can, and return the post-quantum recipients by destination."""
+    kem_recipients = {}
+    for position, item in enumerate(task.params["exports"]):
+        with failures.catch(position):
+            export_owners.require_one_owner(task.params, item)
+            password_to = item["password_to"]
+            if password_to and password_to.get("vault") and (task.vault is None or not owners[item["dest"]]):
+                raise OptionError("password_to.vault: it needs vault: and key_owner:")
+            kem_recipients.update(_read_post_quantum_recipients([item]))
+    return kem_recipients
+
+
+def _log_failures(task: ControllerTask[protocol.Options], failures: ExportFailures) -> Failure:
+    """Log one event for each class of error, and return the task's failure, which has the class of the first."""
+    errors = failed_exports.join_by_class(task.params["exports"], failures)
+    for error in errors:
+        task.log.record_refusal("export", [], error)
+    return Failure(". ".join(map(str, errors)), Failure.of_error(errors[0]).error_class)
 
 
 def _read_export_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule]:
@@ -149,47 +199,72 @@ def _list_exportable_signing_usages(rules: Mapping[str, Rule]) -> list[str]:
     return usages
 
 
-def _check_export_allowed(
-    task: ControllerTask[protocol.Options], rules: dict[str, Rule], signing_usages: list[str]
+def _list_keys(
+    task: ControllerTask[protocol.Options], request: protocol.ExportRequest, failures: ExportFailures
+) -> list[protocol.FactsRow]:
+    """Ask the host for the keys of the exports that have not failed."""
+    export_count = len(task.params["exports"])
+    reply = task.call(protocol.FACTS, {**request, "skipped": sorted(failures.errors)})
+    failed_exports.add_reported(failures, reply.relay, export_count)
+    return _read_facts(reply, export_count)
+
+
+def _apply_export_rules(
+    rules: Mapping[str, Rule], keys: Sequence[protocol.FactsRow], failures: ExportFailures
 ) -> list[str]:
-    """Raise an error for the first key that must not be exported, and return the policy's warnings.
-
-    A key must not be exported if the policy forbids it, it is banned as compromised, or its recovery is blocked. A
-    registered signing key may be exported only with a usage in ``signing_usages``.
-    """
-    reply = task.call(protocol.FACTS, protocol.ExportRequest(signing=signing_usages))
-    rows = _read_facts(reply)
+    """Fail the exports that the policy forbids, and return its warnings."""
     warnings = []
-    for row in rows:
-        rule = rules.get(row["usage"] or "")
-        warnings += _apply_export_rule(rule, row)
-    if task.vault is None:
-        return warnings
+    for key in keys:
+        with failures.catch(key["position"]):
+            warnings += _apply_export_rule(rules.get(key["usage"] or ""), key)
+    return warnings
 
-    key_ids = sorted({row["key_id"] for row in rows})
+
+def _check_standing(
+    task: ControllerTask[protocol.Options],
+    owners: Mapping[str, str],
+    keys: Sequence[protocol.FactsRow],
+    signing_usages: Sequence[str],
+    failures: ExportFailures,
+) -> None:
+    """Fail the exports with a key that is banned, frozen, or registered with a usage not in ``signing_usages``."""
+    key_ids = sorted({key["key_id"] for key in keys})
     standing.require_in_service(task.vault, task.host)
-    banned = standing.find_banned(task.vault, key_ids)
-    banned_keys = {f"a key for {row['dest']}": row["key_id"] for row in rows if row["key_id"] in banned}
-    standing.require_not_banned(task.vault, banned_keys)
-
+    banned = records.read_valid(task.vault, standing.find_banned(task.vault, key_ids))
     registered_usages = signing_register.read_usages(task.vault, key_ids)
     frozen = freeze_standing.find_frozen(task.vault, key_ids)
-    for row in rows:
-        key_id = row["key_id"]
-        usage = row["usage"]
-        if key_id in frozen:
-            remedy = offer(
-                f"To replace it, run rotate with -e keyops_rotate_key_ids={key_id}", "replace_key", key_id=key_id
-            )
-            raise FrozenRefused(f"key {key_id[:16]}... is frozen: {frozen[key_id].reason}. {remedy}")
-        if usage not in signing_usages:
-            check_against_vault(key_id, key_id in registered_usages, None)
-        elif key_id in registered_usages and registered_usages[key_id] != usage:
-            raise UsageConflictRefused(
-                f"key {key_id[:16]}...: the host says {usage}, and the vault's signing register "
-                f"{registered_usages[key_id] or 'has an entry not signed by the key'}; it is not exported"
-            )
-    return warnings
+    for key in keys:
+        key_id = key["key_id"]
+        usage = key["usage"]
+        export = task.params["exports"][key["position"]]
+        with failures.catch(key["position"]):
+            if key_id in banned:
+                export_owners.check_banned_key(export, key, owners[export["dest"]], banned[key_id])
+            if key_id in frozen:
+                remedy = offer(
+                    f"To replace it, run rotate with -e keyops_rotate_key_ids={key_id}", "replace_key", key_id=key_id
+                )
+                raise FrozenRefused(f"key {key_id[:16]}... is frozen: {frozen[key_id].reason}. {remedy}")
+            if usage not in signing_usages:
+                check_against_vault(key_id, key_id in registered_usages, None)
+            elif key_id in registered_usages and registered_usages[key_id] != usage:
+                raise UsageConflictRefused(
+                    f"key {key_id[:16]}...: the host says {usage}, and the vault's signing register "
+                    f"{registered_usages[key_id] or 'has an entry not signed by the key'}; it is not exported"
+                )
+
+
+def _exchange_certificates(
+    task: ControllerTask[protocol.Options], keys: Sequence[protocol.FactsRow], failures: ExportFailures
+) -> dict[str, list[str]]:
+    """Store the chains that the host has for its decryption keys, and return the vault's certificates by key ID."""
+    local = []
+    for key in keys:
+        if key["usage"] in usages.NONSIGNING and key["position"] not in failures:
+            local.append((key["key_id"], list(map(canonical.decode_base64, key["local_certificates"]))))
+    if not task.check_mode:
+        delivered_certificates.remember_chains(task.vault, task.host, local)
+    return delivered_certificates.find(task.vault, dict(local))
 
 
 def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
@@ -203,11 +278,11 @@ def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[str]:
     restriction = "must not be exported" if rule.value == "never" else "may be exported only into a token"
     message = f"{row['dest']}: a key of this usage {restriction} ({rule.cite()})"
     if rule.enforced:
-        raise PolicyRefused(f"refused by the policy, and nothing was changed: {message}")
+        raise PolicyRefused(f"refused by the policy: {message}")
     return [message]
 
 
-def _read_facts(reply: HostReply[None, protocol.FactsRow]) -> list[protocol.FactsRow]:
+def _read_facts(reply: HostReply[protocol.Failures, protocol.FactsRow], export_count: int) -> list[protocol.FactsRow]:
     """Validate and return the host's report of the ID and usage of each key to export. A key may have no usage.
 
     Raises:
@@ -220,6 +295,10 @@ def _read_facts(reply: HostReply[None, protocol.FactsRow]) -> list[protocol.Fact
                 fields = {**row, "usage": ""}
             canonical.check_fields(fields, _FACTS_ROW_FIELDS, "a key")
             check_digest(row["key_id"])
+            if not 0 <= row["position"] < export_count:
+                raise FormatError("a key belongs to no export")
+            if not all(isinstance(certificate, str) for certificate in row["local_certificates"]):
+                raise FormatError("a certificate is not a string")
     return list(reply.results)
 
 
@@ -232,7 +311,7 @@ def _read_unrecorded_exports(reply: HostReply[protocol.ExportReply, protocol.Row
         FormatError: The reply is malformed.
     """
     with explain_malformed_reply("its exports"):
-        canonical.check_fields(reply.relay, {"untold": list}, "the reply")
+        canonical.check_fields({"failed": [], **reply.relay}, {"untold": list, "failed": list}, "the reply")
 
         for export in reply.relay["untold"]:
             canonical.check_fields(export, _UNRECORDED_EXPORT_FIELDS, "an export")

@@ -4,4 +4,6 @@
 ---
 # keyops_keys, also where its names use facts that the play lacks. Tasks read only this variable.
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
-__keyops_sent_exports: "{{ keyops_exports | rejectattr('dest', 'in', __keyops_delivered.withheld | default([])) | list }}"
+__keyops_sent_exports: >-
+  {{ keyops_exports | selectattr('dest', 'in', __keyops_delivered._finished) | list if __keyops_delivered._finished is defined
+     else keyops_exports | rejectattr('dest', 'in', __keyops_delivered.withheld | default([])) | list }}

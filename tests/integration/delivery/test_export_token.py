@@ -162,3 +162,37 @@ def test_a_run_that_ends_in_the_middle_is_mended(card: Card) -> None:
     assert card.seen("halfway") == {**WHOLE, "privkey": 0}
     assert card.bring("halfway", "key_transport")["results"][0]["action"] == "created"
     assert card.seen("halfway") == WHOLE
+
+
+def test_a_token_keeps_the_old_certificates_and_gets_the_chain(tmp_path: Path) -> None:
+    card = Card(tmp_path)
+    folder = card.station.folder
+    card.station.pair("ca", "ec", "keyCertSign")
+    card.station.pair("mail", ca="ca")
+    assert card.bring("mail", "key_transport")["changed"]
+
+    request = ("req", "-x509", "-new", "-key", folder / "mail.key", "-subj", "/CN=renamed")
+    renewed = openssl(*request, "-addext", "keyUsage=keyEncipherment", "-addext", "basicConstraints=CA:FALSE")
+    (folder / "mail.pem").write_text(renewed.decode() + card.station.pem("mail") + card.station.pem("ca"))
+    item = {"key": card.token.uri("mail"), "pin": card.token.pin, "certificate": str(folder / "mail.pem")}
+    assert card.bring("mail", "key_transport", check=True)["changed"]
+    for changes in (True, False):
+        assert card.bring("mail", "key_transport")["changed"] is changes
+        stored = card.token.store.call(
+            "hsm_certificate", False, None, None, keys=[item], state_dir=str(card.token.state)
+        )
+        assert stored["changed"] is changes
+    listing = card.token.tool("--list-objects", "--type", "cert").stdout
+    assert sorted(re.findall(r"subject: .*CN=(\w+)", listing)) == ["ca", "mail", "renamed"]
+    assert listing.count(card.station.key_id("mail")[:40]) == 2
+
+
+def test_an_absent_card_holds_back_no_other(tmp_path: Path) -> None:
+    card = Card(tmp_path)
+    card.station.pair("mail")
+    params = card.params("mail", "key_transport")
+    (good,) = params["exports"]
+    params["exports"] = [{**good, "dest": re.sub("token=[^;?]*", "token=absent", good["dest"])}, good]
+    result = card.token.store.call("key_export", False, "export", None, **params)
+    assert [(row["position"], row["error"]["class"]) for row in result["relay"]["failed"]] == [(0, "TokenMissing")]
+    assert card.seen("mail") == WHOLE

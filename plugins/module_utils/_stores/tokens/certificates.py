@@ -8,6 +8,7 @@
 - The new certificate is written before any other is changed, so a killed run leaves the evidence that the next run
   needs. A card refuses two certificates with one ID, so there a killed renewal can leave none.
 - The certificate of a predecessor gets the predecessor's label, so that old data stays readable.
+- A delivered key's other certificates (further_certificates.py) are removed only with the key.
 - Hosts that share a key may have different certificates. Each leaves another host's valid certificate if that is newer
   than its own, so all agree on one.
 """
@@ -16,6 +17,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
@@ -124,7 +126,7 @@ def plan_upkeep(token: OpenToken, key: TokenObject, wanted: WantedCertificate, s
         return Update(key, None, key.label, [])
 
     own = []
-    for stored in _list_of_key(token, key):
+    for stored in _list_replaceable(token, key):
         is_version = stored.facts is None or stored.facts.subject == current.subject
         if wanted.is_required or is_version or installed_certificates.was_installed(state_dir, stored.der):
             own.append(stored)
@@ -142,8 +144,8 @@ def plan_upkeep(token: OpenToken, key: TokenObject, wanted: WantedCertificate, s
 
 
 def plan_replacement(token: OpenToken, key: TokenObject, der: bytes) -> Update:
-    """Return the changes after which a key has this certificate and no other."""
-    own = _list_of_key(token, key)
+    """Return the changes after which a key has this certificate in place of its earlier ones."""
+    own = _list_replaceable(token, key)
     orphaned, _relabelled = _list_of_former_keys(token, key, None)
     kept = next((stored for stored in own if stored.der == der), None)
     obsolete = [stored for stored in own if stored is not kept]
@@ -155,7 +157,7 @@ def apply(token: OpenToken, update: Update) -> None:
     if not token.capabilities.can_copy:
         _destroy(token, update.obsolete)
     if update.new:
-        _write(token, update.new, update.label, update.key.object_id)
+        write(token, update.new, update.label, update.key.object_id)
     for stored, label in update.relabelled:
         _relabel(token, stored, label)
     if token.capabilities.can_copy:
@@ -178,6 +180,25 @@ def _choose_certificate(current: _Facts, own: Iterable[StoredCertificate], state
         if facts.key_id == current.key_id and facts.not_after > times.now():
             candidates.append(facts)
     return max(candidates, key=lambda candidate: (candidate.not_before, candidate.der)).der
+
+
+def build_label_suffix(der: bytes) -> str:
+    """Return the end of the label that marks a certificate as one that stays with its key, for old mail."""
+    return f" {hashlib.sha256(der).hexdigest()[:8]}"
+
+
+def is_kept_for_old_mail(stored: StoredCertificate) -> bool:
+    """Return whether a delivery has stored a certificate next to its key's current one."""
+    return stored.item.label.endswith(build_label_suffix(stored.der))
+
+
+def _list_replaceable(token: OpenToken, key: TokenObject) -> list[StoredCertificate]:
+    return [stored for stored in _list_of_key(token, key) if not is_kept_for_old_mail(stored)]
+
+
+def list_all(token: OpenToken) -> list[StoredCertificate]:
+    """Return all certificate objects on a token."""
+    return [_read(item) for item in token.objects if item.kind == "certificate"]
 
 
 def _list_of_key(token: OpenToken, key: TokenObject) -> list[StoredCertificate]:
@@ -238,7 +259,8 @@ def _parse(der: bytes) -> _Facts | None:
         return None
 
 
-def _write(token: OpenToken, der: bytes, label: str, object_id: str) -> None:
+def write(token: OpenToken, der: bytes, label: str, object_id: str) -> None:
+    """Create a certificate object; raise TokenError if the token refuses."""
     template = importing.build_certificate_template(der, label, bytes.fromhex(object_id))
     omitted = deviations.find(token.token).omitted_certificate_attributes
     try:
@@ -260,7 +282,7 @@ def _relabel(token: OpenToken, stored: StoredCertificate, label: str) -> None:
 
     same_label = [_read(item) for item in token.objects if item.kind == "certificate" and item.label == label]
     if not any(other.der == stored.der for other in same_label):
-        _write(token, stored.der, label, stored.item.object_id)
+        write(token, stored.der, label, stored.item.object_id)
     _destroy(token, [stored])
 
 

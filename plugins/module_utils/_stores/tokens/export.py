@@ -3,8 +3,8 @@
 
 """Import exported keys into their owners' PKCS#11 tokens.
 
-- If the token already has the key, nothing is written. That key must prove its identity by answering a challenge or
-  signing, and must have the attributes of its usage.
+- If the token already has the key, it gets only missing certificates. That key must prove its identity by
+  answering a challenge or signing, and must have the attributes of its usage.
 - A signing key is imported only into a token that enforces its protections, as for a key that is generated there.
 - Public keys and certificates that an interrupted run left without their private key are removed first.
 """
@@ -38,6 +38,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, token_key_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import further_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.further_certificates import Completion
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     importing,
     key_pairs,
@@ -49,6 +51,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
     templates,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import token_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrapping import NewKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 
@@ -205,6 +208,20 @@ class DestinationTokens:
                 importing.remove(token.session, imported)
                 raise
 
+    def complete(self, spec: ExportSpec, source: SourceKey, check_mode: bool) -> Completion:
+        """Add the key's other certificates and their chains to its token, where it has room for them."""
+        if not (source.other_certificates or source.chain):
+            return Completion()
+        token = self._get_destination_token(spec)
+        label = _choose_label(spec, source)
+        object_id = _choose_object_id(spec, source).hex()
+        with key_in_errors(spec.dest), token_errors("reading the certificates"):
+            token.objects = objects.survey(token.session)
+            for key in token.list_private_keys(None):
+                if key.key_id == source.key_id:
+                    label, object_id = key.label, key.object_id
+            return further_certificates.complete(token, source, label, object_id, check_mode)
+
     def _get_destination_token(self, spec: ExportSpec) -> OpenToken:
         token = self._tokens.get_token(spec.dest)
         if token is None:
@@ -228,9 +245,30 @@ def _choose_object_id(spec: ExportSpec, source: SourceKey) -> bytes:
     return uris.parse_key(spec.dest).object_id or bytes.fromhex(str(source.key_id))[:20]
 
 
+def group_by_token(specs: Sequence[ExportSpec]) -> list[list[ExportSpec]]:
+    """Group the exports whose URIs may name the same token, so that a wrong PIN is tried only once."""
+    groups: list[list[ExportSpec]] = []
+    for spec in specs:
+        merged = [spec]
+        separate = []
+        for group in groups:
+            if any(_may_share_token(spec, other) for other in group):
+                merged += group
+            else:
+                separate.append(group)
+        groups = [*separate, sorted(merged, key=lambda member: member.position)]
+    return groups
+
+
+def _may_share_token(first: ExportSpec, second: ExportSpec) -> bool:
+    one, other = uris.parse_key(first.dest), uris.parse_key(second.dest)
+    pairs = ((one.token, other.token), (one.serial, other.serial))
+    return all(None in pair or pair[0] == pair[1] for pair in pairs)
+
+
 @contextlib.contextmanager
-def open_destinations(specs: Sequence[ExportSpec], state_dir: str | None) -> Iterator[DestinationTokens | None]:
-    """Log in to the destination tokens of these exports, and yield them; yield None if there are no exports.
+def open_destinations(specs: Sequence[ExportSpec], state_dir: str | None) -> Iterator[DestinationTokens]:
+    """Log in to the destination tokens of these exports, and yield them.
 
     Args:
         state_dir: The directory for the tokens' locks, or None if nothing will be written.
@@ -238,10 +276,6 @@ def open_destinations(specs: Sequence[ExportSpec], state_dir: str | None) -> Ite
     Raises:
         OptionError, TokenError, WrongPin: A token cannot be used; the message names the destination.
     """
-    if not specs:
-        yield None
-        return
-
     requested = []
     for spec in specs:
         with key_in_errors(spec.dest):

@@ -4,12 +4,14 @@
 
 """Store the chains of the CAs that have certified decryption keys, which may be delivered when the CA is long gone.
 
-All certificates of a CA share one note, so the notes are few, and one listing finds those of any number of keys.
+A host's certificates from one CA share a note, so the notes are few, and one listing finds those of any number of keys.
+A chain is a host's claim. It is stored under the host's name, so that it reaches only the owners of that host's keys.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
@@ -19,17 +21,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import pag
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _FORMAT = "keyops-ca-chain/1"
+#: The digits of a note's name that identify host and issuer. The others are of its content.
 _DIGITS = 32
 _MAX_NOTE_LENGTH = 256 * 1024
 
 
-def add(vault: Vault, chains: Iterable[Sequence[bytes]]) -> None:
+def add(vault: Vault, host: str, chains: Iterable[Sequence[bytes]]) -> None:
     """Store the chains that the vault lacks. Each is given as a key's DER certificate, followed by those of its CAs."""
     texts_by_path = {}
     for certificate, *ca_certificates in chains:
         text = " ".join(map(canonical.encode_base64, ca_certificates))
         if 0 < len(text) <= _MAX_NOTE_LENGTH:
-            name = _identify_issuer(certificate) + canonical.hash_bytes(text.encode())[:_DIGITS]
+            name = _identify_issuer(host, certificate) + canonical.hash_bytes(text.encode())[:_DIGITS]
             texts_by_path[paths.ca_chain(name)] = text
     if not texts_by_path:
         return
@@ -38,23 +41,23 @@ def add(vault: Vault, chains: Iterable[Sequence[bytes]]) -> None:
         vault.create({path: notes.dump(_FORMAT, certificates=texts_by_path[path]) for path in new_paths})
 
 
-def read(vault: Vault, certificates: Iterable[bytes]) -> dict[bytes, list[bytes]]:
-    """Return, for each DER certificate, the unverified certificates in all stored chains of the issuer it names."""
-    issuers = {certificate: _identify_issuer(certificate) for certificate in certificates}
+def read(vault: Vault, hosts: Mapping[bytes, Collection[str]]) -> dict[bytes, list[bytes]]:
+    """Return, for each DER certificate, the unverified certificates that its ``hosts`` have stored for its issuer."""
+    issuers = {der: [_identify_issuer(host, der) for host in sorted(names)] for der, names in hosts.items()}
     if not issuers:
         return {}
-    stored: dict[str, list[bytes]] = {issuer: [] for issuer in issuers.values()}
+    stored: dict[str, list[bytes]] = {issuer: [] for issuer in chain.from_iterable(issuers.values())}
     note_paths = [path for path in paging.walk_paths(vault, paths.CA_CHAINS) if _get_issuer(path) in stored]
     for path, content in sorted(vault.read(note_paths).items()):
         stored[_get_issuer(path)] += _parse(content)
-    return {certificate: stored[issuer] for certificate, issuer in issuers.items()}
+    return {der: list(chain.from_iterable(stored[issuer] for issuer in names)) for der, names in issuers.items()}
 
 
-def _identify_issuer(certificate: bytes) -> str:
-    """Return a digest of the name and the key identifier of a DER certificate's issuer."""
+def _identify_issuer(host: str, certificate: bytes) -> str:
+    """Return a digest of a host, and of the name and the key identifier of a DER certificate's issuer."""
     name = certificate_parts.read(certificate, tolerant=True).fields[2].whole
     _own, identifier = certificate_parts.read_key_identifiers(certificate)
-    return canonical.hash_bytes(name + identifier)[:_DIGITS]
+    return canonical.hash_bytes(notes.hash_host(host).encode() + name + identifier)[:_DIGITS]
 
 
 def _get_issuer(path: str) -> str:

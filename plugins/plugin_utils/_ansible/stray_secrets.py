@@ -1,0 +1,40 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find the files that Ansible's lookup ``password`` has written into the installed collection.
+
+It resolves a relative path against the running playbook's directory, and an upgrade deletes that. The files are found
+however a template has computed their paths, because the collection has only YAML there.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+
+_PLAYBOOKS = Path(__file__).parents[3] / "playbooks"
+_MAX_NAMED_FILES = 3
+
+
+def list_warnings() -> list[str]:
+    """Return a warning if the collection's playbooks have such files next to them. No file is read."""
+    strays = []
+    for directory, _subdirectories, names in os.walk(_PLAYBOOKS):
+        for name in names:
+            if not name.endswith(".yml") and not name.startswith("."):
+                strays.append(os.path.relpath(os.path.join(directory, name), _PLAYBOOKS))
+    if not strays:
+        return []
+    named = ", ".join(sorted(strays)[:_MAX_NAMED_FILES])
+    more = f" and {len(strays) - _MAX_NAMED_FILES} more" if len(strays) > _MAX_NAMED_FILES else ""
+    remedy = offer("Move them into your project, and give the lookup an absolute path", "correct")
+    return [
+        escape_controls(
+            f"{named}{more}: the lookup password writes relative paths into the installed collection ({_PLAYBOOKS}), "
+            f"where an upgrade deletes these secrets. {remedy}"
+        )
+    ]
