@@ -18,6 +18,7 @@ plugin_routing:
 action_groups:
   # Every module of the collection.
   all:
+    - _people_keys
     - private_key
     - private_key_info
     - private_key_permissions

@@ -95,6 +95,13 @@ class UnusedSuccessor(RemovalEvidence):
 
 
 @dataclass(frozen=True)
+class UndeliveredKey(RemovalEvidence):
+    """The key is in the working directory of a person's delivery that has ended, and is in no released file."""
+
+    token: str
+
+
+@dataclass(frozen=True)
 class RehearsalKey(RemovalEvidence):
     """The key's label has the random tag that this host has noted for a rehearsal."""
 
@@ -119,6 +126,7 @@ _RELAYED = (
     ProvenSuccessor,
     RetiredHolder,
     UnusedSuccessor,
+    UndeliveredKey,
 )
 
 

@@ -41,6 +41,7 @@ _REASONS: dict[type[RemovalEvidence], Reason] = {
     removal_evidence.ProvenSuccessor: Reason.SUPERSEDED,
     removal_evidence.RetiredHolder: Reason.SUPERSEDED,
     removal_evidence.UnusedSuccessor: Reason.NEVER_USED,
+    removal_evidence.UndeliveredKey: Reason.NEVER_USED,
     removal_evidence.RehearsalKey: Reason.NEVER_USED,
 }
 

@@ -28,11 +28,35 @@ CERTIFICATES = "certificates"
 class Progress(TypedDict):
     """What the earlier tasks of a run have done. People are given by their IDs."""
 
-    changed: bool
     #: By the text of an event, the people to whom it has happened.
     events: dict[str, list[str]]
     #: By person, the problem for which later tasks skip them.
     problems: dict[str, ErrorRow]
+    #: What the operator must tell the recovery agents.
+    instructions: list[str]
+
+
+class Totals(TypedDict):
+    """The numbers of people, and of the files and pages that have not been taken."""
+
+    listed: int
+    with_keys: int
+    left: int
+    failed: int
+    files: int
+    pages: int
+
+
+class HistoryRequest(TypedDict):
+    """The keys of one owner in a person's history, with the options of recovery_request and key_recovery."""
+
+    person: str
+    key_owner: str
+    reason: str
+    expires_in: str
+    folder: str
+    #: The option ``keys`` of recovery_request.
+    wanted: list[dict[str, str]]
 
 
 class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):

@@ -388,14 +388,15 @@ class LifecycleAction(ModuleRunner):
         ``params`` are the module's options, ``step`` names the part of its work to run, and ``relay`` is the input for
         it.
         """
-        arguments = _select_host_options(self.argument_spec, params)
+        module, spec = self._select_module(step)
+        arguments = _select_host_options(spec, params)
         if step is not None:
             arguments["step"] = step
         if relay is not None:
             arguments["relay"] = json.dumps(relay)
         if self._is_check_mode and self._is_standalone():
             arguments["standalone"] = True
-        send = partial(self._send_arguments, arguments)
+        send = partial(self._send_arguments, module, arguments)
         try:
             result = run_logins.call(self._get_target_host(), self._shared_keys, [arguments, relay], send)
         except AnsibleConnectionFailure as error:
@@ -418,11 +419,15 @@ class LifecycleAction(ModuleRunner):
             self._host_changes = {**self._host_changes, **changes}
         return HostReply(bool(result.get("changed")), result["results"], answer, result)
 
-    def _send_arguments(self, arguments: dict[str, Any], logins: str | None) -> TaskResult:
+    def _select_module(self, step: str | None) -> tuple[str, ArgumentSpec]:
+        """Return the module that runs a step on the host, and the options that it receives."""
+        return self._action_name, self.argument_spec
+
+    def _send_arguments(self, module: str, arguments: dict[str, Any], logins: str | None) -> TaskResult:
         """Run the module with these arguments, and with the internal option ``logins`` if that is set."""
         if logins is not None:
             arguments = {**arguments, "logins": logins}
-        return self.run_module(self._action_name, arguments, self._variables)
+        return self.run_module(module, arguments, self._variables)
 
     def _is_standalone(self) -> bool:
         """Return whether it is certain that no earlier task of the run creates anything that this task needs."""

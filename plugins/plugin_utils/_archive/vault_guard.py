@@ -56,6 +56,9 @@ _KEY_OPTIONS = ("keys", *_options.KEYS_OPTION_BY_MODULE.values())
 class VaultGuard:
     """Wraps ``ControllerTask.send`` for one task on one host, to check that the host's receipts match the vault."""
 
+    #: Whether the receipts of keys that have left the host must be in the vault too.
+    _owns_all_receipts = False
+
     def __init__(self, call: SendStep, host: str, inventory: Sequence[str], params: Mapping[str, Any]) -> None:
         """Prepare to check that the receipts of a task's keys match its vault.
 
@@ -66,7 +69,7 @@ class VaultGuard:
         self._call = call
         self._host = host
         self._inventory = inventory
-        self._locations = _list_locations(params)
+        self._locations = None if self._owns_all_receipts else _list_locations(params)
         self._unchecked_vault: Vault | None = None
         self._archives: dict[str, list[str]] = {}
         self._expected: Mapping[str, str] = {}
@@ -154,7 +157,7 @@ class VaultGuard:
             for receipt in receipts:
                 if not isinstance(receipt, dict):
                     raise FormatError("a receipt is not an object")
-                if identify_location(str(receipt.get("place"))) in locations:
+                if self._owns_all_receipts or identify_location(str(receipt.get("place"))) in locations:
                     key_id = check_digest(str(receipt.get("key_id")))
                     archives[_read_head(receipt.get("head"))] = (key_id, receipt.get("sealed_key"))
 
@@ -175,6 +178,12 @@ class VaultGuard:
             f"{escape_controls(self._host)} has archived other keys in a different vault, or this one has lost them. "
             f"This task uses the vault at {location}. {correct}"
         )
+
+
+class StationVaultGuard(VaultGuard):
+    """The guard for people. Their keys have left the station, and another vault would give everyone new ones."""
+
+    _owns_all_receipts = True
 
 
 def _list_locations(params: Mapping[str, Any]) -> list[str] | None:

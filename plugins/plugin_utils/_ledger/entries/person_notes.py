@@ -38,9 +38,10 @@ def read_all(vault: Vault) -> tuple[dict[str, Person], list[str]]:
     """
     ends: dict[str, int] = {}
     for path in paging.walk_paths(vault, paths.PEOPLE):
-        name, number = path[len(paths.PEOPLE) : -_NUMBER_DIGITS], path[-_NUMBER_DIGITS:]
-        if number.isdecimal():
-            ends[name] = int(number)
+        name = path[len(paths.PEOPLE) : -_NUMBER_DIGITS]
+        digits = path[-_NUMBER_DIGITS:]
+        if digits.isdecimal():
+            ends[name] = int(digits)
 
     people = {}
     damaged = []
@@ -100,7 +101,8 @@ def _encode(value: object) -> object:
     if isinstance(value, tuple):
         return [_encode(item) for item in value]
     if dataclasses.is_dataclass(value):
-        return {name: _encode(getattr(value, name)) for name in _list_members(type(value))}
+        kind: type = type(value)
+        return {name: _encode(getattr(value, name)) for name in _list_members(kind)}
     return value
 
 

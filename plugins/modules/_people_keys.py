@@ -1,0 +1,179 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Make the keys of people match their list."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _people_keys
+short_description: "Private: Make the keys of people match their list"
+version_added: 1.4.0
+description:
+  - Only the role P(keyops.lifecycle.people#role) uses this module. Its options and return values may change in any
+    release.
+  - It returns the work that needs further tasks. The role runs those, and calls it again with their results.
+options:
+  people:
+    description: The variable C(keyops_people).
+    type: raw
+  keys:
+    description: The variable C(keyops_people_keys).
+    type: list
+    elements: dict
+  issuer:
+    description: The variable C(keyops_issuer).
+    type: dict
+  passwords_to:
+    description: The variable C(keyops_people_passwords_to).
+    type: str
+  plaintext_pages:
+    description: The variable C(keyops_people_plaintext_pages).
+    type: bool
+    default: false
+  directory:
+    description: The variable C(keyops_people_dir).
+    type: path
+  ahead:
+    description: The variable C(keyops_rotate_ahead).
+    type: str
+    default: 30d
+  keep_valid:
+    description: The variable C(keyops_people_keep_valid).
+    type: bool
+    default: false
+  departures:
+    description: The variable C(keyops_people_departures).
+    type: int
+  resend:
+    description: The variable C(keyops_people_resend).
+    type: list
+    elements: str
+    default: []
+  new_device:
+    description: The variable C(keyops_people_new_device).
+    type: list
+    elements: str
+    default: []
+  lost_device:
+    description: The variable C(keyops_people_lost_device).
+    type: list
+    elements: str
+    default: []
+  reason:
+    description: The variable C(keyops_reason).
+    type: str
+  revoked_by_hand:
+    description: The variable C(keyops_revoked_by_hand).
+    type: list
+    elements: str
+    default: []
+  previous:
+    description: RV(progress) of the run's previous call.
+    type: dict
+  issuer_problems:
+    description: After the tasks for RV(to_certify), why each key got no certificate.
+    type: dict
+  history_results:
+    description: The results of the tasks for RV(to_recover).
+    type: list
+    elements: dict
+  revoked:
+    description: The results of the tasks for RV(to_revoke).
+    type: list
+    elements: dict
+extends_documentation_fragment:
+  - keyops.lifecycle.vault
+  - keyops.lifecycle.recovery_groups
+  - keyops.lifecycle.options.state
+  - keyops.lifecycle.options.step
+  - keyops.lifecycle.options.policy
+  - keyops.lifecycle.attributes
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Provide the keys of people, through the role
+  ansible.builtin.include_role:
+    name: keyops.lifecycle.people
+"""
+
+RETURN = r"""
+lines:
+  description: The summary.
+  returned: success
+  type: list
+  elements: str
+totals:
+  description: The numbers of people, and of the files and pages that have not been taken.
+  returned: success
+  type: dict
+progress:
+  description: What the run has done so far.
+  returned: success
+  type: dict
+problem:
+  description: The C(msg) and C(error_class) with which the role fails at its end.
+  returned: if a person has a problem
+  type: dict
+to_certify:
+  description: The CSRs that the role P(keyops.lifecycle.certify#role) must submit.
+  returned: if there are any
+  type: dict
+to_recover:
+  description: The recovery requests to create or to continue.
+  returned: if there are any
+  type: list
+  elements: dict
+to_revoke:
+  description: The PEM certificates to revoke, by reason.
+  returned: if there are any
+  type: dict
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+  sample: OptionError
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+
+ARGUMENT_SPEC = {
+    **_options.VAULT,
+    **_options.RECOVERY_GROUPS,
+    **_options.STATE_DIR,
+    **_options.POLICY,
+    "people": {"type": "raw"},
+    "keys": _options.DECLARED_KEYS["keys"],
+    "issuer": _options.DECLARED_KEYS["issuer"],
+    "passwords_to": {"type": "str", "no_log": False},
+    "plaintext_pages": {"type": "bool", "default": False},
+    "directory": {"type": "path"},
+    "ahead": _options.DECLARED_KEYS["ahead"],
+    "keep_valid": {"type": "bool", "default": False},
+    "departures": {"type": "int"},
+    "resend": {"type": "list", "elements": "str", "default": []},
+    "new_device": {"type": "list", "elements": "str", "default": []},
+    "lost_device": {"type": "list", "elements": "str", "default": []},
+    "reason": {"type": "str"},
+    "revoked_by_hand": {"type": "list", "elements": "str", "default": []},
+    "previous": {"type": "dict"},
+    "issuer_problems": {"type": "dict"},
+    "history_results": {"type": "list", "elements": "dict"},
+    "revoked": {"type": "list", "elements": "dict"},
+}
+
+
+def main() -> None:
+    """Run the module on the host."""
+    # Imported here, because the controller imports this file only for its argument spec.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import _people_keys
+
+    run_module(ARGUMENT_SPEC, _people_keys.run)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,79 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep a directory with the certificates that others may use: the latest valid ones whose file has been taken."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import unexpired_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+
+
+def update(run: PeopleRun) -> None:
+    """Write the missing certificates, and delete those that may no longer be used. Other files stay."""
+    addressees = {}
+    for person in run.people.values():
+        if not _has_left(run, person):
+            addressees.update(dict.fromkeys(person.addresses, person.id))
+
+    wanted: dict[str, DeliveredKey] = {}
+    owners: dict[str, str] = {}
+    for person in run.people.values():
+        entries = {entry for delivery in person.deliveries for entry in delivery.entries}
+        owners.update({file_names.name_certificate(person, entry): person.id for entry in entries})
+        for key in _list_usable(run, person, addressees):
+            if key.not_after > run.observed.timestamp or not run.observed.clocks_agree:
+                wanted[file_names.name_certificate(person, key.entry)] = key
+
+    published = run.observed.station["certificates"]
+    texts = _read_certificates(run, {name: key for name, key in wanted.items() if published.get(name) != key.digest})
+    outdated = sorted(name for name in published if name in owners and name not in wanted)
+    errors = run.change_station(protocol.ChangeRequest(unpublish=outdated, publish=texts))
+    for name, error in errors.items():
+        run.record_problem(owners.get(name, name), error)
+    run.record_event("Added to the address book", [owners[name] for name in texts if name not in errors])
+    run.record_event("Removed from the address book", [owners[name] for name in outdated if name not in errors])
+
+
+def _has_left(run: PeopleRun, person: Person) -> bool:
+    before = run.plan.people[person.normalized_id].before
+    return bool(person.left) or (person.normalized_id in run.observed.people.departed and not before.left)
+
+
+def _list_usable(run: PeopleRun, person: Person, addressees: Mapping[str, str]) -> Iterator[DeliveredKey]:
+    """Yield the person's taken keys that are not revoked, and whose addresses have not passed to another person."""
+    if _has_left(run, person):
+        return
+    people = run.observed.people
+    ending = {revocation.key_id for revocation in person.revocations}
+    for delivery, key in person.find_taken().values():
+        is_ended = key.key_id in ending or key.key_id in people.banned or key.key_id in people.revoked
+        has_own_addresses = all(addressees.get(address, person.id) == person.id for address in delivery.addresses)
+        if has_own_addresses and not is_ended:
+            yield key
+
+
+def _read_certificates(run: PeopleRun, keys: Mapping[str, DeliveredKey]) -> dict[str, str]:
+    """Return the PEM certificates of these keys, under the same names."""
+    if not keys:
+        return {}
+    vault = run.host.vault
+    key_ids = {key.key_id for key in keys.values()}
+    certificates = unexpired_certificates.read(vault, records.read_valid(vault, key_ids), key_ids)
+    by_digest = {certificate.digest: certificate.der for certificate in certificates}
+
+    texts = {}
+    for name, key in keys.items():
+        if key.digest in by_digest:
+            texts[name] = pem.write("CERTIFICATE", by_digest[key.digest]).decode()
+        elif run.observed.clocks_agree:
+            run.warnings.append(f"{name} is missing from the address book, because the vault lacks that certificate")
+    return texts

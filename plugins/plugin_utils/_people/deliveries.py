@@ -1,0 +1,66 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Take the deliveries in progress as far as one task can. One person's problem stops no other."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import new_keys, packing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.histories import Histories
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.new_keys import WaitingCsrs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+
+#: The number of people whose keys share each call. It also limits how many keys are on the station at once.
+_BATCH_SIZE = 100
+_MIN_PEOPLE_FOR_PROGRESS = 20
+
+
+def deliver_new_keys(run: PeopleRun, issuer_problems: Mapping[str, str] | None) -> WaitingCsrs:
+    """Finish the files that are written, and then the deliveries of new keys. Return the CSRs that wait for a task."""
+    unfinished = run.list_unfinished()
+    packing.release(run, _list_written(run, unfinished))
+
+    started = [pair for pair in unfinished if pair[1].stage is Stage.STARTED and _is_served(run, pair[0])]
+    _create_directories(run, started)
+    started = [pair for pair in started if not pair[1].is_history and pair[0].id not in run.progress["problems"]]
+
+    csrs = WaitingCsrs()
+    for start in range(0, len(started), _BATCH_SIZE):
+        if len(started) >= _MIN_PEOPLE_FOR_PROGRESS:
+            run.host.show(f"{run.host.name}: providing keys, {start} of {len(started)} people are done")
+        jobs = [new_keys.build_job(run, person, delivery) for person, delivery in started[start : start + _BATCH_SIZE]]
+        parcels = new_keys.provision(run, jobs, issuer_problems, csrs)
+        packing.release(run, packing.write(run, parcels))
+    return csrs
+
+
+def deliver_histories(run: PeopleRun, csrs: WaitingCsrs) -> list[protocol.HistoryRequest]:
+    """Finish the histories whose keys are recovered, and return what the others lack."""
+    histories = Histories(run)
+    histories.collect(csrs.people)
+    packing.release(run, packing.write(run, histories.parcels))
+    return histories.requests
+
+
+def _is_served(run: PeopleRun, person: Person) -> bool:
+    return run.plan.people[person.normalized_id].is_served
+
+
+def _list_written(run: PeopleRun, unfinished: Sequence[tuple[Person, Delivery]]) -> list[packing.Written]:
+    written = []
+    for person, delivery in unfinished:
+        work = run.observed.get_work(delivery)
+        if delivery.stage is Stage.WRITTEN and work is not None:
+            written.append(packing.Written(person.normalized_id, delivery, work))
+    return written
+
+
+def _create_directories(run: PeopleRun, started: Sequence[tuple[Person, Delivery]]) -> None:
+    owners = {delivery.token: person.id for person, delivery in started if run.observed.get_work(delivery) is None}
+    for token, error in run.change_station(protocol.ChangeRequest(start=list(owners))).items():
+        run.record_problem(owners.get(token, token), error)

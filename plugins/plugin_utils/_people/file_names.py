@@ -1,0 +1,36 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Name the files of people. Text from the list cannot leave the directory, hide a file or act as an option."""
+
+from __future__ import annotations
+
+import re
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
+
+_UNSAFE = re.compile(r"[^A-Za-z0-9@.+-]")
+_MAX_PART_LENGTH = 64
+
+
+def name_delivery(person: Person, delivery: Delivery) -> str:
+    """Return the name of a delivery's file and page, without a suffix."""
+    address = _UNSAFE.sub("-", delivery.addresses[0])[:_MAX_PART_LENGTH] if delivery.addresses else ""
+    day = delivery.created[:10].replace("-", "")
+    return f"{_format_id(person)}_{address}_{day}-{delivery.number}"
+
+
+def name_certificate(person: Person, entry: str) -> str:
+    """Return the name of a person's certificate in the address book."""
+    return f"{_format_id(person)}_{entry}.pem"
+
+
+def _format_id(person: Person) -> str:
+    """Return the ID as part of a name. One that had to be altered gets a digest, so that no two people share it."""
+    safe = _UNSAFE.sub("-", person.id).lstrip("@.+-")[:_MAX_PART_LENGTH]
+    if safe == person.id:
+        return safe
+    digest = canonical.hash_bytes(person.normalized_id.encode())[:8]
+    return f"{safe}-{digest}".lstrip("-")

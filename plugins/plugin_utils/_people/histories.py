@@ -1,0 +1,194 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Collect all of a person's decryption keys for one file. The role requests and recovers them, owner by owner.
+
+- The keys are chosen once, after the order's new keys are archived. So a repeated run continues the same requests.
+- Each request names the owner of its keys and the person who is to get them, and the agents see both.
+- A key is packed only after its recovery is in the log.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_agree, is_kem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import QuorumNotReached
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import delivered_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, key_movements, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.departures import normalize
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    DeliveredKey,
+    Delivery,
+    Person,
+    Stage,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.archived_keys import ArchivedKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.packing import Parcel
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+
+_MAX_REASON_LENGTH = 500
+
+
+@dataclass
+class Histories:
+    """The histories of one task.
+
+    Attributes:
+        parcels: Those whose keys are all on the station.
+        requests: For the others, what the role must request or recover.
+    """
+
+    run: PeopleRun
+    parcels: list[Parcel] = field(default_factory=list)
+    requests: list[protocol.HistoryRequest] = field(default_factory=list)
+
+    def collect(self, skipped: Collection[str]) -> None:
+        """Examine the started histories, except those of people whose new keys wait for a CA."""
+        run = self.run
+        for person, delivery in run.list_deliveries():
+            is_started = delivery.is_history and delivery.is_in_progress and delivery.stage is Stage.STARTED
+            is_ordered = run.wanted.orders.get(person.normalized_id) in orders.FOR_DEVICES
+            if (
+                is_started
+                and is_ordered
+                and run.plan.people[person.normalized_id].is_served
+                and person.id not in skipped
+            ):
+                self._collect_one(person, delivery)
+
+    def _collect_one(self, person: Person, delivery: Delivery) -> None:
+        run = self.run
+        keys = self._drop_unavailable(person, delivery.keys or self._choose_keys(person))
+        if not keys:
+            run.warnings.append(f"{person.id} has no decryption key that can be recovered, so there is no second file")
+            run.save([person.with_delivery(replace(delivery, is_withdrawn=True))])
+            return
+        delivery = replace(delivery, keys=tuple(keys))
+        run.save([person.with_delivery(delivery)])
+
+        incomplete = {key.key_owner for key in keys if not self._is_recovered(delivery, key)}
+        self.requests += [self._build_request(person, delivery, owner) for owner in sorted(incomplete)]
+        if not incomplete:
+            self.parcels.append(self._build_parcel(person, delivery))
+
+    @cached_property
+    def _archived(self) -> ArchivedKeys:
+        return ArchivedKeys(self.run.host.vault, {*self.run.people, *self.run.observed.people.by_id})
+
+    def _choose_keys(self, person: Person) -> list[DeliveredKey]:
+        keys = []
+        for key_id, owner in sorted(self._archived.list_history(person.id, person.former_owners).items()):
+            record = self._archived.revisions[key_id][-1]
+            if key_id in person.unused_key_ids or self._is_being_generated(person, record.place):
+                continue
+            if can_only_agree(record.algorithm) or is_kem(record.algorithm):
+                self.run.warnings.append(
+                    f"{person.id}: the history leaves out key {key_id}, because mail programs cannot import "
+                    f"{record.algorithm}. Recover it with the playbook request"
+                )
+                continue
+            keys.append(DeliveredKey(key_id, usage=record.usage, key_owner=owner))
+        return keys
+
+    @staticmethod
+    def _is_being_generated(person: Person, location: str) -> bool:
+        """Return whether an archived key belongs to a delivery that has no file yet."""
+        token = posixpath.basename(posixpath.dirname(location))
+        return any(delivery.token == token and not delivery.has_file for delivery in person.deliveries)
+
+    def _drop_unavailable(self, person: Person, keys: Sequence[DeliveredKey]) -> list[DeliveredKey]:
+        """Return the keys without those that no quorum may release, or whose owner the row no longer names."""
+        vault = self.run.host.vault
+        key_ids = [key.key_id for key in keys]
+        owners = set(map(normalize, [person.id, *person.former_owners]))
+        causes = {
+            key.key_id: "its owner is no longer in former_owners"
+            for key in keys
+            if normalize(key.key_owner) not in owners
+        }
+        causes.update(dict.fromkeys(freeze_standing.find_frozen(vault, key_ids), "it is frozen"))
+        causes.update(dict.fromkeys(destroyed_archives.find_marked(vault, key_ids), "its agents have destroyed it"))
+        for key_id, cause in sorted(causes.items()):
+            self.run.warnings.append(f"{person.id}: the history leaves out key {key_id}, because {cause}")
+        return [key for key in keys if key.key_id not in causes]
+
+    def _locate(self, delivery: Delivery, key: DeliveredKey, suffix: str = "key") -> str:
+        """Return the path to which key_recovery writes a key, or its certificates."""
+        return posixpath.join(self.run.locate_work(delivery), f"{key.key_id}.{suffix}")
+
+    def _is_recovered(self, delivery: Delivery, key: DeliveredKey) -> bool:
+        work = self.run.observed.get_work(delivery)
+        is_present = work is not None and work["keys"].get(self._locate(delivery, key)) == key.key_id
+        return is_present and key.key_id in self._logged_recoveries
+
+    @cached_property
+    def _logged_recoveries(self) -> frozenset[str]:
+        host = self.run.host
+        movements = key_movements.read(host.vault, [host.name]).hosts[host.name]
+        return movements.recovered - movements.removed
+
+    def _build_request(self, person: Person, delivery: Delivery, owner: str) -> protocol.HistoryRequest:
+        order = [order for order in person.orders if order.kind in orders.FOR_DEVICES][-1]
+        # The names in the delivery do not change, so neither does the request.
+        recipient = f"{delivery.name} <{delivery.addresses[0]}>, id {person.id}"
+        reason = f"All decryption keys for {recipient}, after a {order.kind.value.replace('_', ' ')}: {order.reason}"
+        keys = [key for key in delivery.keys if key.key_owner == owner]
+        return protocol.HistoryRequest(
+            person=person.id,
+            key_owner=owner,
+            reason=reason[:_MAX_REASON_LENGTH].strip(),
+            expires_in=f"{orders.REQUEST_LIFETIME.days}d",
+            folder=self.run.locate_work(delivery),
+            wanted=[{"key_id": key.key_id, "key": self._locate(delivery, key)} for key in keys],
+        )
+
+    def _build_parcel(self, person: Person, delivery: Delivery) -> Parcel:
+        vault = self.run.host.vault
+        key_ids = [key.key_id for key in delivery.keys]
+        certificates = delivered_certificates.find(vault, key_ids)
+        packed = []
+        for key in delivery.keys:
+            packed.append(
+                protocol.PackedKey(
+                    key=self._locate(delivery, key),
+                    key_id=key.key_id,
+                    usage=key.usage,
+                    certificate=self._locate(delivery, key, "pem"),
+                    more_certificates=certificates.get(key.key_id, []),
+                )
+            )
+        banned = standing.find_banned(vault, key_ids)
+        keys = tuple(replace(key, was_banned=key.key_id in banned) for key in delivery.keys)
+        return Parcel(person.normalized_id, replace(delivery, keys=keys), packed)
+
+
+def read_results(run: PeopleRun, results: Sequence[Mapping[str, Any]]) -> None:
+    """Report on the role's tasks. Each result has a ``history``, and the results ``request`` and ``recovery``."""
+    for result in results:
+        person_id = result["history"]["person"]
+        request = result["request"]
+        recovery = result["recovery"]
+        last = request if recovery.get("skipped") else recovery
+        is_waiting = last.get("error_class") == QuorumNotReached.__name__
+        if "msg" in last and not is_waiting:
+            run.record_problem(person_id, {"class": last.get("error_class", "HostError"), "message": last["msg"]})
+        elif is_waiting or last is request:
+            code = spoken_code.format_code(request["request_id"])
+            lines = [
+                f"The agents must approve the keys of {request['key_owner']} for {person_id}. Tell them the code {code}"
+            ]
+            lines.append(f"Request ID: {request['request_id']}")
+            lines += request.get("letter_lines", [])
+            if is_waiting:
+                lines.append(last["msg"])
+            run.progress["instructions"] += lines

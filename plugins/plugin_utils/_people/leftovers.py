@@ -1,0 +1,98 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Delete what withdrawn and finished deliveries have left on the station."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import key_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import people_evidence
+
+_MAX_NAMED_DIRECTORIES = 3
+
+
+def remove(run: PeopleRun) -> None:
+    """Delete withdrawn files and pages, undelivered keys, and the working directories that are no longer needed."""
+    ended = [(person, delivery) for person, delivery in run.list_deliveries() if not delivery.is_in_progress]
+    _withdraw_files(
+        run, [(person, delivery) for person, delivery in ended if delivery.is_withdrawn and delivery.waiting]
+    )
+    _remove_keys(run, ended)
+    _forget_missing_keys(run, [delivery for _person, delivery in ended])
+
+    # Until its file is taken, a working directory shows that the station has not been rebuilt.
+    owners = {}
+    for person, delivery in ended:
+        if run.observed.get_work(delivery) is not None and (delivery.is_withdrawn or delivery.stage is Stage.TAKEN):
+            owners[delivery.token] = person.id
+    for token, error in run.change_station(protocol.ChangeRequest(clear=list(owners))).items():
+        run.record_problem(owners.get(token, token), error)
+    _warn_of_unknown_work(run)
+
+
+def _withdraw_files(run: PeopleRun, withdrawn: Sequence[tuple[Person, Delivery]]) -> None:
+    paths = [path for _person, delivery in withdrawn for path in delivery.waiting]
+    errors = run.change_station(protocol.ChangeRequest(withdraw=paths))
+    updated: dict[str, Person] = {}
+    for person, delivery in withdrawn:
+        remaining = tuple(path for path in delivery.waiting if path in errors)
+        for path in remaining:
+            run.record_problem(person.id, errors[path])
+        latest = updated.get(person.normalized_id, person)
+        updated[person.normalized_id] = latest.with_delivery(replace(delivery, waiting=remaining))
+    run.record_event("File or page withdrawn", [person.id for person in updated.values()])
+    run.save(updated.values())
+
+
+def _remove_keys(run: PeopleRun, ended: Sequence[tuple[Person, Delivery]]) -> None:
+    removals = {}
+    owners = {}
+    for person, delivery in ended:
+        work = run.observed.get_work(delivery)
+        if work:
+            removals.update(people_evidence.collect_leftovers(delivery, work))
+            owners.update(dict.fromkeys(work["keys"], person.id))
+    if not removals:
+        return
+
+    archives = KeyEvidence(run.host.vault, [removal.key_id for removal in removals.values()]).archives
+    unarchived = [key for key, removal in removals.items() if removal.evidence and removal.key_id not in archives]
+    for location, error in key_files.remove(run, removals, unarchived).items():
+        run.record_problem(owners[location], error)
+
+
+def _forget_missing_keys(run: PeopleRun, ended: Sequence[Delivery]) -> None:
+    """Expect no key in a working directory that the station has lost. Its archive remains."""
+    missing = []
+    for delivery in ended:
+        work = run.observed.get_work(delivery)
+        present = work["keys"] if work else {}
+        missing += [location for location in run.observed.list_expected(delivery) if location not in present]
+    if not missing or run.host.check_mode:
+        return
+    host = run.host
+    run.warnings += observed_keys.forget(host.vault, host.name, missing, missing)
+    expected = location_notes.find_expected(host.vault, host.name)
+    location_notes.record_changes(host.vault, host.name, dict.fromkeys(missing, ""), expected)
+    run.changed = True
+
+
+def _warn_of_unknown_work(run: PeopleRun) -> None:
+    known = {delivery.token for _person, delivery in run.list_deliveries()}
+    unknown = sorted(run.observed.station["work"].keys() - known)
+    if unknown:
+        run.warnings.append(
+            f"the vault knows no delivery for {join_first(unknown, _MAX_NAMED_DIRECTORIES)} in "
+            f"{run.observed.station['work_directory']}. If it was restored from a backup, merge the newer copy. "
+            "Otherwise delete these directories, and the files and pages that this run does not count"
+        )

@@ -1,0 +1,224 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Generate, archive and certify the keys of started deliveries, with the pass of provisioned_keys.
+
+A person's keys go on to their file only if all of them have a certificate, and each signing key was generated in the
+delivery's own working directory.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    IssuerRefused,
+    OptionError,
+    SigningUsageRefused,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import PackedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import WaitingRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import archived_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.packing import Parcel
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_pass
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_connection import (
+    ProvisioningConnection,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_pass import PassSettings
+
+
+@dataclass(frozen=True)
+class Job:
+    """A started delivery. ``items`` has its items of ``keyops_keys``, by entry."""
+
+    person: Person
+    delivery: Delivery
+    items: Mapping[str, dict[str, Any]] = field(repr=False)
+
+
+@dataclass
+class WaitingCsrs:
+    """The CSRs that the role certify must submit.
+
+    Attributes:
+        items: For each of those CSRs, its item without the issuer, which may have secrets.
+        entries: For each of those CSRs, the position of its entry, which has that issuer.
+        people: The IDs of the people whose files wait for them.
+    """
+
+    rows: list[WaitingRow] = field(default_factory=list)
+    items: list[dict[str, Any]] = field(default_factory=list)
+    entries: list[int] = field(default_factory=list)
+    people: set[str] = field(default_factory=set)
+
+
+def build_job(run: PeopleRun, person: Person, delivery: Delivery) -> Job:
+    """Return the keys to provide for a delivery."""
+    row = Row(person.id, delivery.name, delivery.addresses)
+    items = {}
+    for entry in delivery.entries:
+        item = run.settings.entries[entry].build_item(row, run.locate_work(delivery))
+        items[entry] = {**item, "lost": "replace"}  # nobody has had such a key yet
+    return Job(person, delivery, items)
+
+
+def provision(
+    run: PeopleRun, jobs: Sequence[Job], issuer_problems: Mapping[str, str] | None, csrs: WaitingCsrs
+) -> list[Parcel]:
+    """Run one pass for these deliveries, and return those that are complete. Problems are recorded in ``run``.
+
+    Args:
+        issuer_problems: By key, why the role certify has obtained no certificate; None if it has not run yet.
+        csrs: Receives the CSRs that wait for that role.
+    """
+    try:
+        lists = _build_lists(run, jobs)
+    except OptionError as error:
+        if len(jobs) == 1:
+            run.record_problem(jobs[0].person.id, build_error_row(error))
+            return []
+        return [parcel for job in jobs for parcel in provision(run, [job], issuer_problems, csrs)]
+
+    connection = ProvisioningConnection(run.send, [])
+    host = replace(run.host, connection=connection)
+    placement = Placement(location_notes.find_expected(host.vault, host.name))
+    settings = PassSettings(run.settings.archiving, placement)
+    outcome = first_pass.provision(first_pass.Provisioning(host, connection, lists, settings)).outcome
+    run.warnings += connection.warnings
+    for operation in outcome.list_all():
+        run.changed |= operation.changed
+        run.warnings += operation.warnings
+
+    key_ids = {row["key"]: row["key_id"] for row in outcome.generated.rows if row["key_id"]}
+    if not outcome.fatal:
+        _record_owners(run, jobs, key_ids)
+    waiting = {row["key"]: row for row in outcome.waiting}
+    complete = []
+    for job in jobs:
+        problem = _find_error(job, outcome, waiting, issuer_problems)
+        if problem:
+            run.record_problem(job.person.id, problem)
+        elif any(item["key"] in waiting for item in job.items.values()):
+            _add_waiting(run, job, waiting, csrs)
+        else:
+            complete.append(job)
+
+    installed = outcome.certified.installed if outcome.certified else {}
+    parcels = [_build_parcel(run, job, key_ids, installed) for job in complete]
+    return _select_own_keys(run, [parcel for parcel in parcels if parcel])
+
+
+def _build_lists(run: PeopleRun, jobs: Sequence[Job]) -> dict[str, list[Any]]:
+    """Return, by module, the validated option ``keys`` for these deliveries."""
+    items = [item for job in jobs for item in job.items.values()]
+    options = {
+        "keys": items,
+        "issuer": run.settings.issuer,
+        "recovery_groups": run.settings.archiving["recovery_groups"],
+    }
+    expanded = declared_keys.expand(options, declarations.read(items), run.warnings.append)
+    given = {name: expanded.get(name, []) for name in _options.KEYS_OPTION_BY_MODULE.values()}
+    params, warnings = validation.read(_options.PROVISIONED_KEYS, {**given, "key_owner": run.host.name})
+    run.warnings += warnings
+    return {module: params[name] for module, name in _options.KEYS_OPTION_BY_MODULE.items()}
+
+
+def _record_owners(run: PeopleRun, jobs: Sequence[Job], key_ids: Mapping[str, str]) -> None:
+    """Note whose the signing keys are, so that a departure finds them. An archive already names its owner."""
+    owners = {}
+    for job in jobs:
+        for entry, item in job.items.items():
+            if run.settings.entries[entry].usage in SIGNING:
+                owners[item["key"]] = job.person.id
+    locations = {key_id: location for location, key_id in key_ids.items()}
+    owner_notes.record(run.host.vault, run.host.name, locations, owners)
+
+
+def _find_error(
+    job: Job, outcome: PassOutcome, waiting: Mapping[Any, WaitingRow], issuer_problems: Mapping[str, str] | None
+) -> ErrorRow | None:
+    """Return the first problem of a delivery's keys. Their paths become the entries' names, so that people share it."""
+    if outcome.fatal and outcome.fatal.failure:
+        return outcome.fatal.failure.build_row()
+    for entry, item in job.items.items():
+        location = item["key"]
+        error = outcome.errors.get(location)
+        if not error and location in waiting and issuer_problems is not None:
+            cause = issuer_problems.get(location, "the issuer has returned no certificate")
+            error = {"class": IssuerRefused.__name__, "message": cause}
+        if error:
+            message = error["message"].replace(f"{item['certificate']}: ", "").replace(f"{location}: ", "")
+            return {"class": error["class"], "message": f"{entry}: {message}"}
+    return None
+
+
+def _add_waiting(run: PeopleRun, job: Job, waiting: Mapping[Any, WaitingRow], csrs: WaitingCsrs) -> None:
+    csrs.people.add(job.person.id)
+    for entry, item in job.items.items():
+        if item["key"] in waiting:
+            csrs.rows.append(waiting[item["key"]])
+            csrs.items.append({name: value for name, value in item.items() if name != "issuer"})
+            csrs.entries.append(run.settings.entries[entry].position)
+
+
+def _build_parcel(run: PeopleRun, job: Job, key_ids: Mapping[str, str], installed: Mapping[str, str]) -> Parcel | None:
+    """Return the content of a delivery's file, or record a problem if a key lacks its certificate."""
+    delivered = []
+    packed = []
+    for entry, item in job.items.items():
+        key_id = key_ids.get(item["key"], "")
+        certificate = observed_certificates.read_certificate(installed.get(item["key"], ""), key_id)
+        if certificate is None:
+            message = f"{item['certificate']} has no certificate of its key; {offer('run this again', 'repeat')}"
+            run.record_problem(job.person.id, {"class": IssuerRefused.__name__, "message": message})
+            return None
+
+        usage = run.settings.entries[entry].usage
+        delivered.append(archived_keys.describe_key(certificate, entry, usage))
+        packed.append(
+            PackedKey(
+                key=item["key"], key_id=key_id, usage=usage, certificate=item["certificate"], more_certificates=[]
+            )
+        )
+    return Parcel(job.person.normalized_id, replace(job.delivery, keys=tuple(delivered)), packed)
+
+
+def _select_own_keys(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Parcel]:
+    """Return the parcels whose keys the vault knows nowhere else than in their delivery's working directory.
+
+    So a key that was put there is not handed over, and a signing key reaches no second file.
+    """
+    key_ids = [key["key_id"] for parcel in parcels for key in parcel.keys]
+    locations: dict[str, set[tuple[str, str]]] = {key_id: set() for key_id in key_ids}
+    for proof in KeyEvidence(run.host.vault, key_ids).proofs if key_ids else ():
+        locations[proof.key_id].add((proof.host, proof.location))
+
+    own = []
+    for parcel in parcels:
+        foreign = [key["key"] for key in parcel.keys if locations[key["key_id"]] != {(run.host.name, key["key"])}]
+        if not foreign:
+            own.append(parcel)
+            continue
+        remedy = offer("Move that file away, and run this again", "move_file", path=foreign[0])
+        message = f"{foreign[0]} was not generated for this delivery, so it is not handed over. {remedy}"
+        run.record_problem(run.people[parcel.person_id].id, {"class": SigningUsageRefused.__name__, "message": message})
+    return own

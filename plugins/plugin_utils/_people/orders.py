@@ -1,0 +1,125 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find the people whom the operator has named, and decide what their orders change. Nothing is read or written."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.departures import normalize
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    CESSATION,
+    KEY_COMPROMISE,
+    Cause,
+    Order,
+    Person,
+    Revocation,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import delivery_plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import StaffList
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+
+#: How long the agents have to approve a history.
+REQUEST_LIFETIME = datetime.timedelta(days=7)
+#: The orders that are followed by a history.
+FOR_DEVICES = (Cause.NEW_DEVICE, Cause.LOST_DEVICE)
+
+
+def get_variable(kind: Cause) -> str:
+    """Return the name of the variable that gives an order."""
+    return f"keyops_people_{kind.value}"
+
+
+def resolve(names: Mapping[Cause, Sequence[str]], staff: StaffList, people: People) -> dict[str, Cause]:
+    """Return the orders by normalized ID. ``names`` has IDs and current addresses.
+
+    Raises:
+        OptionError: A name may be mistyped, or a person has two orders.
+    """
+    ids_by_name = _index_names(staff, people)
+    orders: dict[str, Cause] = {}
+    for kind, given in names.items():
+        for name in given:
+            person_id = _select(name, ids_by_name, get_variable(kind))
+            if orders.setdefault(person_id, kind) is not kind:
+                variables = f"{get_variable(orders[person_id])} and {get_variable(kind)}"
+                raise OptionError(f"{name!r} is in {variables}; {offer('name each person once', 'correct')}")
+    return orders
+
+
+def _index_names(staff: StaffList, people: People) -> dict[str, set[str]]:
+    """Return the people that each name may mean. An address means a leaver only if no other person has it."""
+    addresses = {person_id: person.addresses for person_id, person in people.by_id.items()}
+    addresses.update({row.normalized_id: row.addresses for row in staff.rows})
+    ids_by_name: dict[str, set[str]] = {}
+    for person_id, own in addresses.items():
+        for address in own:
+            ids_by_name.setdefault(address, set()).add(person_id)
+    ids_by_name = {address: ids - people.departed or ids for address, ids in ids_by_name.items()}
+    ids_by_name.update({person_id: {person_id} for person_id in addresses})
+    return ids_by_name
+
+
+def _select(name: str, ids_by_name: Mapping[str, set[str]], variable: str) -> str:
+    person_ids = ids_by_name.get(normalize(name), set())
+    if len(person_ids) == 1:
+        return min(person_ids)
+    if person_ids:
+        problem = f"{name!r} is the address of the ids {', '.join(sorted(person_ids))}"
+    else:
+        problem = f"no person has the id or the address {name!r}{suggest(normalize(name), ids_by_name)}"
+    remedy = offer("Give the person's id", "correct")
+    raise OptionError(f"{variable}: {problem}, so nothing was changed. {remedy}")
+
+
+def find_repeated(person: Person, kind: Cause, reason: str, now: datetime.datetime) -> Order | None:
+    """Return the earlier order that this one repeats: it has the same reason, or is recent and unfinished."""
+    for order in person.orders:
+        if (order.kind, order.reason) == (kind, reason):
+            return order
+    if not person.orders or person.orders[-1].kind is not kind:
+        return None
+    last = person.orders[-1]
+    is_unfinished = any(delivery.is_in_progress for delivery in person.deliveries)
+    return last if is_unfinished and now - times.parse(last.created) < REQUEST_LIFETIME else None
+
+
+def apply(person: Person, kind: Cause, reason: str, observed: Observed, is_served: bool) -> Person:
+    """Return the person after a new order, with no current key.
+
+    Args:
+        is_served: Whether the person gets deliveries. A lost device is reported for others too.
+    """
+    if kind is Cause.LOST_DEVICE:
+        person = person.with_revocations(
+            Revocation(key_id, KEY_COMPROMISE) for key_id in sorted(person.list_delivered_key_ids())
+        )
+    else:
+        person = person.with_revocations(
+            Revocation(key_id, CESSATION, waits=True) for key_id in _list_signing_key_ids(person)
+        )
+
+    # New keys do not replace a history that is under way; only another history does.
+    replaced = [delivery for delivery in person.deliveries if kind in FOR_DEVICES or not delivery.is_history]
+    person = delivery_plans.withdraw(person, replaced)
+    order = Order(kind, reason, observed.timestamp)
+    person = replace(person, orders=(*person.orders, order), current_from=person.next_number)
+    if kind in FOR_DEVICES and is_served:
+        return delivery_plans.start(person, Cause.HISTORY, observed)
+    return person
+
+
+def _list_signing_key_ids(person: Person) -> list[str]:
+    key_ids = []
+    for delivery in person.deliveries:
+        key_ids += [key.key_id for key in delivery.keys if key.signs]
+    return key_ids

@@ -1,0 +1,151 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Turn the keys of deliveries into files that can be taken. The order ensures that a key leaves the station once.
+
+1. The station writes the file and the page in the working directory, where nobody takes them.
+2. The export is logged, and the delivery's note names the file. From now on, these keys enter no other file.
+3. The key files are removed. That of a decryption key stays unless today's agents can recover it; so does the file.
+4. The station moves the file and the page to where they are taken, and the note says so.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names, key_files, summary
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import people_evidence
+
+_ROW_FIELDS = {"token": str, "digest": str, "error": object, "warnings": list}
+
+
+@dataclass(frozen=True)
+class Parcel:
+    """A delivery whose ``keys`` are complete, with their files on the station. ``person_id`` is normalized."""
+
+    person_id: str
+    delivery: Delivery
+    keys: Sequence[protocol.PackedKey]
+
+
+@dataclass(frozen=True)
+class Written:
+    """A delivery at the stage WRITTEN, with the state of its working directory. ``person_id`` is normalized."""
+
+    person_id: str
+    delivery: Delivery
+    work: protocol.Work
+
+
+def write(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Written]:
+    """Run steps 1 and 2 for deliveries of different people, and return those that have succeeded."""
+    if not parcels:
+        return []
+    parcels = [replace(parcel, delivery=_locate(run, parcel)) for parcel in parcels]
+    recipient = run.settings.recipient
+    request = protocol.PackRequest(
+        recipient=canonical.encode_base64(recipient) if recipient else None,
+        packages=[_build_package(run, parcel) for parcel in parcels],
+    )
+    reply = run.host.connection.call(protocol.PACK, request)  # 1
+    run.changed = True
+    run.warnings += reply.warnings
+    with explain_malformed_reply("its files"):
+        for row in reply.results:
+            canonical.check_fields(row, _ROW_FIELDS, "a file")
+        rows = {row["token"]: row for row in reply.results}
+        canonical.check_fields(rows, {parcel.delivery.token: dict for parcel in parcels}, "the files")
+
+    written = []
+    for parcel in parcels:
+        row = rows[parcel.delivery.token]
+        person = run.people[parcel.person_id]
+        run.warnings += [f"{person.id}: {warning}" for warning in row["warnings"]]
+        if row["error"]:
+            run.record_problem(person.id, row["error"])
+            continue
+        delivery = _advance(replace(parcel.delivery, digest=canonical.check_digest(row["digest"])), Stage.WRITTEN)
+        keys = {key["key"]: key["key_id"] for key in parcel.keys}
+        written.append(
+            Written(parcel.person_id, delivery, protocol.Work(keys=keys, digest=row["digest"], is_released=False))
+        )
+
+    _log_exports(run, written)  # 2
+    run.save(run.people[item.person_id].with_delivery(item.delivery) for item in written)
+    return written
+
+
+def _locate(run: PeopleRun, parcel: Parcel) -> Delivery:
+    """Return the delivery with the paths from which its file and its page will be taken."""
+    name = file_names.name_delivery(run.people[parcel.person_id], parcel.delivery)
+    directory = run.observed.station["directory"]
+    file = posixpath.join(directory, protocol.FILES, f"{name}.p12")
+    page = posixpath.join(directory, protocol.PAGES, f"{name}.txt.p7m" if run.settings.recipient else f"{name}.txt")
+    return replace(parcel.delivery, file=file, page=page, waiting=(file, page))
+
+
+def _build_package(run: PeopleRun, parcel: Parcel) -> protocol.Package:
+    person = run.people[parcel.person_id]
+    delivery = parcel.delivery
+    profile = run.plan.rows[parcel.person_id].profile
+    page = protocol.PageText(
+        id=person.id,
+        name=person.name,
+        addresses=list(person.addresses),
+        file_name=posixpath.basename(delivery.file),
+        is_history=delivery.is_history,
+    )
+    return protocol.Package(token=delivery.token, profile=profile, keys=list(parcel.keys), page=page)
+
+
+def _advance(delivery: Delivery, stage: Stage) -> Delivery:
+    return replace(delivery, stage=stage, updated=times.format_time(times.now()))
+
+
+def _log_exports(run: PeopleRun, written: Sequence[Written]) -> None:
+    keys = []
+    for item in written:
+        keys += [(key.key_id, f"pkcs12 {posixpath.basename(item.delivery.file)}") for key in item.delivery.keys]
+    if keys:
+        event_keys = host_claims.list_event_keys(run.host.vault, run.host.name, keys)
+        run.host.log.write("export", "success", event_keys, "files for people")
+
+
+def release(run: PeopleRun, written: Sequence[Written]) -> None:
+    """Run steps 3 and 4."""
+    removals = {}
+    for item in written:
+        removals.update(people_evidence.collect_delivered(item.delivery, item.work))
+    errors = key_files.remove(run, removals)  # 3
+
+    emptied = []
+    for item in written:
+        own_errors = [errors[location] for location in item.work["keys"] if location in errors]
+        if own_errors:
+            run.record_problem(run.people[item.person_id].id, own_errors[0])
+        else:
+            emptied.append(item)
+
+    releases = [
+        protocol.Release(token=item.delivery.token, file=item.delivery.file, page=item.delivery.page)
+        for item in emptied
+    ]
+    errors = run.change_station(protocol.ChangeRequest(release=releases))  # 4
+    ready: dict[str, Person] = {}
+    for item in emptied:
+        person = ready.get(item.person_id, run.people[item.person_id])
+        if item.delivery.token in errors:
+            run.record_problem(person.id, errors[item.delivery.token])
+            continue
+        ready[item.person_id] = person.with_delivery(_advance(item.delivery, Stage.READY))
+        run.record_event(summary.describe_delivery(item.delivery), [person.id])
+    run.save(ready.values())

@@ -1,0 +1,98 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The input of plans.py: what the operator wants, and what the vault and the station have."""
+
+from __future__ import annotations
+
+import datetime
+import posixpath
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Station, Work
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, DeliveredKey, Delivery
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import StaffList
+
+
+@dataclass(frozen=True)
+class Wanted:
+    """The desired state. People are given by their normalized IDs.
+
+    Attributes:
+        entries: By name, the fingerprint of each entry of ``keyops_people_keys``.
+        ahead: How long before its expiry a certificate is due.
+        orders: What the operator asks for named people, with the ``reason``.
+        confirmed_departures: The number of departures that the operator has confirmed, or None.
+    """
+
+    staff: StaffList
+    entries: Mapping[str, str]
+    ahead: datetime.timedelta
+    orders: Mapping[str, Cause] = field(default_factory=dict)
+    reason: str = ""
+    confirmed_departures: int | None = None
+
+
+@dataclass(frozen=True)
+class Observed:
+    """The observed state.
+
+    Attributes:
+        now: The controller's time.
+        host: The station's name.
+        hosts: All hosts of the inventory.
+        other_stations: The hosts in service, apart from this one. Their deliveries are left to their own runs.
+        expected: By location, the archived keys that the vault expects on the station.
+        owners_with_keys: The normalized owners of archived keys. It is complete only if the list has new rows.
+        adoptable: By normalized ID, the keys that a person already has, and that may count as current.
+    """
+
+    now: datetime.datetime
+    host: str
+    station: Station
+    people: People
+    hosts: Collection[str] = ()
+    other_stations: Collection[str] = ()
+    expected: Mapping[str, str] = field(default_factory=dict)
+    owners_with_keys: Collection[str] = ()
+    adoptable: Mapping[str, Sequence[DeliveredKey]] = field(default_factory=dict)
+
+    @property
+    def timestamp(self) -> str:
+        """The controller's time, as notes have it."""
+        return times.format_time(self.now)
+
+    @property
+    def clocks_agree(self) -> bool:
+        """Whether a certificate that is issued now is valid on the station too."""
+        return abs(times.parse(self.station["time"]) - self.now) <= clocks.TOLERANCE
+
+    def is_own(self, delivery: Delivery) -> bool:
+        """Return whether this run is responsible for a delivery: its station is this one, or no longer exists."""
+        return delivery.station not in self.other_stations
+
+    def get_work(self, delivery: Delivery) -> Work | None:
+        """Return the state of a delivery's working directory, or None if the station has none."""
+        return self.station["work"].get(delivery.token)
+
+    def list_expected(self, delivery: Delivery) -> dict[str, str]:
+        """Return those of the expected keys that are in a delivery's working directory."""
+        return self._expected_by_token.get(delivery.token, {})
+
+    @cached_property
+    def _expected_by_token(self) -> dict[str, dict[str, str]]:
+        by_token: dict[str, dict[str, str]] = {}
+        for location, key_id in self.expected.items():
+            token = posixpath.basename(posixpath.dirname(location))
+            by_token.setdefault(token, {})[location] = key_id
+        return by_token
+
+    @cached_property
+    def waiting(self) -> frozenset[str]:
+        """The files and pages that are still on the station."""
+        return frozenset(self.station["waiting"])

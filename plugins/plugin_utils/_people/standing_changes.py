@@ -1,0 +1,106 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Store a plan, and record its returns, bans and departures as the playbook compromise does.
+
+A return is recorded before the person's state, and the others after it. In both cases the next run sees what a killed
+one has left undone.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unexpired_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    CESSATION,
+    KEY_COMPROMISE,
+    Cause,
+    Person,
+    Revocation,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+
+
+def apply(run: PeopleRun) -> None:
+    """Store the plan's states, with all that follows from them in the vault."""
+    for planned in run.plan.people.values():
+        if planned.before.left and not planned.after.left:
+            _record_return(run, planned.after)
+    run.save(planned.after for planned in run.plan.people.values())
+    for person in run.people.values():
+        _ban_lost_keys(run, person)
+    _record_departures(run)
+
+
+def _build_departure(run: PeopleRun, person: Person, reason: str) -> Departure:
+    host = run.host
+    options = IncidentOptions(recovery_groups=[], reason=reason, revoked=[], revoked_by_hand=[])
+    return Departure(host.vault, host.log, person.normalized_id, options, host.check_mode, host.inventory)
+
+
+def _record_return(run: PeopleRun, person: Person) -> None:
+    if person.normalized_id in run.observed.people.departed and not run.host.check_mode:
+        _build_departure(run, person, "the list no longer has a past date").cancel()
+    run.record_event("Returned", [person.id])
+
+
+def _ban_lost_keys(run: PeopleRun, person: Person) -> None:
+    """Ban the keys that are to be revoked as compromised."""
+    stolen = {revocation.key_id for revocation in person.revocations if revocation.reason == KEY_COMPROMISE}
+    if not stolen:
+        return
+    key_ids = sorted(stolen - standing.find_banned(run.host.vault, stolen))
+    if not key_ids:
+        return
+
+    reasons = [order.reason for order in person.orders if order.kind is Cause.LOST_DEVICE]
+    reason = f"{person.id} has lost a device: {reasons[-1]}"
+    if not run.host.check_mode:
+        run.host.log.write("compromise", "alarm", [(key_id, "banned") for key_id in key_ids], reason)
+        bans.add(run.host.vault, dict.fromkeys(key_ids, ""), reason)
+    run.changed = True
+    run.record_event("Keys banned", [person.id])
+
+
+def _record_departures(run: PeopleRun) -> None:
+    """Record the departures that the vault lacks, and add their certificates to those that are to be revoked."""
+    leavers = [planned.after for planned in run.plan.people.values() if planned.row and planned.after.left]
+    if not leavers:
+        return
+    unfinished = set(departures.list_unfinished(run.host.vault))
+    known = None
+    for person in (run.people[leaver.normalized_id] for leaver in leavers):
+        is_new = person.normalized_id not in run.observed.people.departed
+        has_noted_certificates = any(revocation.digest for revocation in person.revocations)
+        if not is_new and (person.normalized_id not in unfinished or has_noted_certificates):
+            continue
+        run.changed = True
+        if is_new:
+            run.record_event("Left", [person.id])
+        if not run.host.check_mode:
+            known = known or KnownKeys(run.host.vault, run.host.all_names)
+            _record_departure(run, person, known)
+
+
+def _record_departure(run: PeopleRun, person: Person, known: KnownKeys) -> None:
+    departure = _build_departure(run, person, f"the list has the date {person.left}")
+    try:
+        outcome = departure.record((), run.host.all_names, known, person.former_owners)
+    except OptionError as error:
+        run.record_problem(person.id, build_error_row(error))
+        return
+
+    run.warnings += [f"{person.id} has left: {step}" for step in outcome.manual_steps]
+    parts = (
+        certificate_reading.parse("".join(outcome.revoked.to_revoke).encode(), "") if outcome.revoked.to_revoke else ()
+    )
+    certificates = unexpired_certificates.parse_unexpired(part.der for part in parts)
+    revocations = [Revocation(certificate.key_id, CESSATION, certificate.digest) for certificate in certificates]
+    run.save([person.with_revocations(revocations)])

@@ -1,0 +1,122 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Describe a run of people: totals first, then what has happened and what has failed, and last the next step."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterator
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Delivery, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+
+_MAX_NAMED_PEOPLE = 10
+_DELIVERIES = {
+    Cause.JOINED: "New file, first keys",
+    Cause.DUE: "New file, because a certificate is due",
+    Cause.CHANGED: "New file, for a new name or address",
+    Cause.RETURNED: "New file, after a return",
+    Cause.MISSING: "New file, for a key that is newly required, banned or revoked",
+    Cause.RESEND: "New file, in place of one that never arrived",
+    Cause.NEW_DEVICE: "New file, for a new device",
+    Cause.LOST_DEVICE: "New file, after a lost device",
+    Cause.HISTORY: "New file with all decryption keys",
+    Cause.ADOPTED: "An existing key counts as current",
+}
+
+
+def describe_delivery(delivery: Delivery) -> str:
+    """Return the event under which the summary lists a delivery."""
+    return _DELIVERIES[delivery.cause]
+
+
+def count(run: PeopleRun) -> protocol.Totals:
+    """Return the totals after this task."""
+    served = [run.people[person_id] for person_id, planned in run.plan.people.items() if planned.is_served]
+    deliveries = [delivery for _person, delivery in run.list_deliveries()]
+    ready = [delivery for delivery in deliveries if not delivery.is_in_progress and not delivery.is_withdrawn]
+    staff = run.wanted.staff
+    return protocol.Totals(
+        listed=len(staff.rows) + len({mistake.person_id or mistake for mistake in staff.mistakes}),
+        with_keys=sum(_has_keys(run, person) for person in served),
+        left=sum(1 for planned in run.plan.people.values() if planned.row and not planned.is_served),
+        failed=len(run.progress["problems"]),
+        files=sum(delivery.file in delivery.waiting for delivery in ready),
+        pages=sum(delivery.page in delivery.waiting for delivery in ready),
+    )
+
+
+def _has_keys(run: PeopleRun, person: Person) -> bool:
+    is_waiting = any(delivery.is_in_progress and not delivery.is_history for delivery in person.deliveries)
+    return not is_waiting and person.find_current().keys() >= run.wanted.entries.keys()
+
+
+def build_failure(run: PeopleRun) -> Failure | None:
+    """Return the failure that names every problem once, with the people who have it; None if there is none."""
+    people_by_message: dict[str, list[str]] = {}
+    for person_id, error in run.progress["problems"].items():
+        people_by_message.setdefault(error["message"], []).append(person_id)
+    if not people_by_message:
+        return None
+
+    parts = []
+    for message, person_ids in people_by_message.items():
+        parts.append(f"{join_first(person_ids, _MAX_NAMED_PEOPLE)}: {message.removesuffix('.')}")
+    first_error = next(iter(run.progress["problems"].values()))
+    return Failure(escape_controls(". ".join(parts)), first_error["class"])
+
+
+def format_lines(run: PeopleRun) -> list[str]:
+    """Return the summary."""
+    totals = count(run)
+    lines = [
+        f"{totals['listed']} people are listed: {totals['with_keys']} have current keys, {totals['left']} have left, "
+        f"{totals['failed']} have a problem."
+    ]
+    prefix = "(check mode) " if run.host.check_mode else ""
+    for event, subjects in run.progress["events"].items():
+        lines.append(f"{prefix}{event} ({len(subjects)}): {join_first(subjects, _MAX_NAMED_PEOPLE)}")
+    if run.plan.vanished:
+        vanished = run.plan.vanished
+        lines.append(
+            f"No longer listed, and nothing is revoked ({len(vanished)}): {join_first(vanished, _MAX_NAMED_PEOPLE)}"
+        )
+    lines += run.progress["instructions"]
+    lines += [f"Next: {step}" for step in _list_next_steps(run, totals)]
+    return [escape_controls(line) for line in lines]
+
+
+def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
+    if run.host.check_mode:
+        if run.changed:
+            yield "run this without --check. Check mode generates no key, and asks no CA."
+        return
+
+    directory = run.observed.station["directory"]
+    if totals["failed"]:
+        yield "correct what the error below names, and run this again."
+    if totals["files"]:
+        files = posixpath.join(directory, protocol.FILES)
+        yield f"move the {totals['files']} file(s) out of {run.host.name}:{files}, and send each to its person."
+    if totals["pages"]:
+        pages = posixpath.join(directory, protocol.PAGES)
+        yield f"have the help desk move the {totals['pages']} page(s) out of {run.host.name}:{pages}, and print them."
+    for person, delivery in run.list_deliveries():
+        if delivery.is_history and delivery.is_in_progress:
+            yield f"once the agents have approved, run: {_format_repetition(run, person)}"
+
+
+def _format_repetition(run: PeopleRun, person: Person) -> str:
+    order = [order for order in person.orders if order.kind in orders.FOR_DEVICES][-1]
+    variables = [
+        format_variable(orders.get_variable(order.kind), person.id),
+        format_variable("keyops_reason", order.reason),
+    ]
+    return format_command(run.host.inventory, "people", *variables)

@@ -1,0 +1,44 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Collect the evidence with which the playbook people removes key files from a delivery's working directory."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
+    RemovalEvidence,
+    UndeliveredKey,
+    VerifiedExport,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Work
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
+
+
+def collect_delivered(delivery: Delivery, work: Work) -> dict[str, DerivedRemoval]:
+    """Return, by location, the removal of each key that is in a delivery's file, if the station still has that file."""
+    in_file = {key.key_id for key in delivery.keys}
+    is_verified = bool(delivery.digest) and work["digest"] == delivery.digest
+    removals = {}
+    for location, key_id in work["keys"].items():
+        if key_id in in_file:
+            evidence = (VerifiedExport(key_id, delivery.file),) if is_verified else ()
+            removals[location] = DerivedRemoval(key_id, evidence)
+    return removals
+
+
+def collect_leftovers(delivery: Delivery, work: Work) -> dict[str, DerivedRemoval]:
+    """Return, by location, the removal of each key file of a delivery that is no longer in progress.
+
+    No file with such a key was released, because key files are removed first. A recovered key was in use, so only its
+    archive can justify its removal.
+    """
+    removals = {}
+    for location, key_id in work["keys"].items():
+        evidence: tuple[RemovalEvidence, ...] = ()
+        if not delivery.is_history and not delivery.is_in_progress:
+            evidence = (UndeliveredKey(key_id, delivery.token),)
+        if key_id:
+            removals[location] = DerivedRemoval(key_id, evidence)
+    return removals

@@ -1,0 +1,279 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The controller side of _people_keys: make the keys of people match their list.
+
+1. Read the list, the station and the vault, and decide each person's next state (_people/plans.py).
+2. Store these states, with the returns, bans and departures that follow from them.
+3. Delete what was withdrawn or is finished, and update the address book.
+4. Deliver new keys, and the histories whose keys are recovered.
+5. Record the revocations that are done.
+
+What needs an Ansible task is returned: CSRs for some CAs, recovery requests, and certificates to revoke. The role runs
+those tasks, and calls this again with their results. The vault has all the state, so every call can be repeated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import ArchiveSettings
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people as ledger_people
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
+    address_book,
+    deliveries,
+    help_desk,
+    histories,
+    key_entries,
+    leftovers,
+    orders,
+    plans,
+    revoking,
+    staff_list,
+    standing_changes,
+    summary,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.archived_keys import ArchivedKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun, Settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
+
+_Task = ControllerTask[protocol.Options]
+_STATION_FIELDS = {
+    "time": str,
+    "directory": str,
+    "work_directory": str,
+    "work": dict,
+    "waiting": list,
+    "certificates": dict,
+}
+_WORK_FIELDS = {"keys": dict, "digest": str, "is_released": bool}
+_MAX_NAMED_PEOPLE = 10
+
+
+def run(task: _Task) -> TaskResult:
+    """Carry out as much as is possible without further tasks, and return the summary and what the role must do."""
+    people_run = _prepare(task)  # 1
+    params = task.params
+    _report_plan(people_run)
+    histories.read_results(people_run, params["history_results"] or ())
+
+    standing_changes.apply(people_run)  # 2
+    leftovers.remove(people_run)  # 3
+    address_book.update(people_run)
+
+    result: TaskResult = {}
+    if task.check_mode:
+        for person, delivery in people_run.list_unfinished():
+            people_run.changed = True
+            people_run.record_event(summary.describe_delivery(delivery), [person.id])
+    else:
+        csrs = deliveries.deliver_new_keys(people_run, params["issuer_problems"])  # 4
+        requests = deliveries.deliver_histories(people_run, csrs)
+        if csrs.rows:
+            result["to_certify"] = {"rows": csrs.rows, "keys": csrs.items, "entries": csrs.entries}
+        if requests and params["history_results"] is None:
+            result["to_recover"] = requests
+
+    to_revoke = revoking.update(people_run, params["revoked"], params["revoked_by_hand"])  # 5
+    if to_revoke and params["revoked"] is None and not task.check_mode:
+        result["to_revoke"] = to_revoke
+    return {**result, **_report(people_run)}
+
+
+def _prepare(task: _Task) -> PeopleRun:
+    """Validate the options, read all that the plan needs, and return the run before its first change."""
+    params = task.params
+    names = _read_orders(params)
+    staff = staff_list.read(params["people"])
+    settings, warnings = _read_settings(task)
+    warnings += staff.warnings
+
+    people = ledger_people.read(task.vault, [row.normalized_id for row in staff.rows])
+    station = _inspect_station(task, people)  # the first call also compares the vault with the station's receipts
+    _require_usable(task, settings)
+    now = times.now()
+    wanted = Wanted(
+        staff,
+        {name: entry.fingerprint for name, entry in settings.entries.items()},
+        due_dates.read_ahead(params["ahead"], now),
+        orders.resolve(names, staff, people),
+        params["reason"] or "",
+        params["departures"],
+    )
+    observed = Observed(
+        now,
+        task.host,
+        station,
+        people,
+        task.hosts,
+        _find_other_stations(task, people),
+        location_notes.find_expected(task.vault, task.host),
+    )
+    observed = _add_archived_keys(task, observed, staff.rows, settings, warnings)
+
+    progress = params["previous"] or protocol.Progress(events={}, problems={}, instructions=[])
+    send = partial(task.send, key_owner=task.host)
+    plan = plans.plan(wanted, observed)
+    return PeopleRun(task.describe_host(), send, settings, wanted, observed, plan, progress, warnings=warnings)
+
+
+def _read_orders(params: protocol.Options) -> dict[Cause, list[str]]:
+    names = {
+        Cause.RESEND: params["resend"],
+        Cause.NEW_DEVICE: params["new_device"],
+        Cause.LOST_DEVICE: params["lost_device"],
+    }
+    if any(names.values()):
+        if not params["reason"]:
+            remedy = offer("add -e keyops_reason=REASON, such as a ticket's number", "repeat", keyops_reason="REASON")
+            raise OptionError(f"keyops_reason: is required for named people, and identifies the order; {remedy}")
+        check_reason(params["reason"])
+    return names
+
+
+def _read_settings(task: _Task) -> tuple[Settings, list[str]]:
+    params = task.params
+    entries, warnings = key_entries.read(params["keys"], params["issuer"], task.policy)
+    archive_settings = ArchiveSettings(
+        recovery_groups=params["recovery_groups"],
+        minimum_threshold=params["minimum_threshold"],
+        key_owner=task.host,
+        on_refusal="fail",
+    )
+    recipient = help_desk.read_recipient(params["passwords_to"], params["plaintext_pages"])
+    return Settings({entry.name: entry for entry in entries}, params["issuer"], archive_settings, recipient), warnings
+
+
+def _require_usable(task: _Task, settings: Settings) -> None:
+    """Raise an error if the vault may lack deliveries, or if no key could be archived or handed over safely."""
+    event_log.require_not_migrated(task.vault)
+    known_heads.require_current(task.vault, refused="changed")
+    standing.require_in_service(task.vault, task.host)
+    if not task.check_mode:
+        task.vault.require_writable()
+
+    if any(entry.usage not in SIGNING for entry in settings.entries.values()):
+        if not settings.archiving["recovery_groups"]:
+            remedy = offer("set keyops_recovery_groups", "correct")
+            raise OptionError(f"recovery_groups: a person's decryption key is always archived; {remedy}")
+        archiving.require_usable(task.describe_host(), settings.archiving)
+    if settings.recipient and standing.find_banned(task.vault, [key_id_of_certificate(settings.recipient)]):
+        remedy = offer("give the help desk a new key, and name its certificate", "correct")
+        raise BannedRefused(f"keyops_people_passwords_to: this certificate's key is banned as compromised; {remedy}")
+
+
+def _inspect_station(task: _Task, people: People) -> protocol.Station:
+    waiting: list[str] = []
+    for person in people.by_id.values():
+        for delivery in person.deliveries:
+            if not delivery.is_in_progress and (delivery.station == task.host or delivery.station not in task.hosts):
+                waiting += delivery.waiting
+    station = task.call(protocol.INSPECT, protocol.InspectRequest(waiting=waiting)).relay
+    with explain_malformed_reply("its files"):
+        canonical.check_fields(station, _STATION_FIELDS, "the reply")
+        times.parse(station["time"])
+        for work in station["work"].values():
+            canonical.check_fields(work, _WORK_FIELDS, "a working directory")
+            for key_id in filter(None, work["keys"].values()):
+                canonical.check_digest(str(key_id))
+    return station
+
+
+def _find_other_stations(task: _Task, people: People) -> set[str]:
+    stations = {person.station for person in people.by_id.values()}
+    for person in people.by_id.values():
+        stations.update(delivery.station for delivery in person.deliveries)
+    others = stations.intersection(task.hosts) - {task.host}
+    return others - standing.find_out_of_service(task.vault, others)
+
+
+def _add_archived_keys(
+    task: _Task, observed: Observed, rows: Sequence[Row], settings: Settings, warnings: list[str]
+) -> Observed:
+    """Add the keys that new and changed rows already have, and warn of those that only have their address."""
+    new_rows = []
+    for row in rows:
+        person = observed.people.by_id.get(row.normalized_id)
+        is_known = person and (person.addresses, person.former_owners) == (row.addresses, row.former_owners)
+        if not is_known:
+            new_rows.append(row)
+    if not new_rows:
+        return observed
+
+    archived = ArchivedKeys(task.vault, {*observed.people.by_id, *(row.normalized_id for row in rows)})
+    matches = [f"{row.id} ({', '.join(owners)})" for row in new_rows if (owners := archived.list_other_owners(row))]
+    if matches:
+        warnings.append(
+            f"keys with the addresses of {len(matches)} people are archived for other owners, and so are not in their "
+            f"histories: {join_first(matches, _MAX_NAMED_PEOPLE)}. If an owner is that very person, add it to their "
+            "column former_owners"
+        )
+    adoptable = {}
+    if task.params["keep_valid"]:
+        entries = list(settings.entries.values())
+        adoptable = {row.normalized_id: archived.find_adoptable(row, entries, observed.now) for row in new_rows}
+    return replace(observed, owners_with_keys=archived.owners, adoptable=adoptable)
+
+
+def _report_plan(people_run: PeopleRun) -> None:
+    """Record the plan's mistakes, warnings and observations."""
+    plan = people_run.plan
+    for label, message in plan.mistakes.items():
+        people_run.record_problem(label, {"class": OptionError.__name__, "message": message})
+    for planned in plan.people.values():
+        people_run.warnings += planned.warnings
+        if planned.problem:
+            people_run.record_problem(planned.after.id, {"class": OptionError.__name__, "message": planned.problem})
+        for delivery in planned.after.deliveries:
+            if delivery.cause is Cause.ADOPTED and delivery not in planned.before.deliveries:
+                people_run.record_event(summary.describe_delivery(delivery), [planned.after.id])
+
+    if plan.vanished:
+        people_run.warnings.append(
+            f"the list no longer has {join_first(plan.vanished, len(plan.vanished))}. Their certificates stay valid, "
+            "and are not renewed. For a departure, restore the row with a date in the column left"
+        )
+    for path in people_run.observed.people.damaged:
+        people_run.warnings.append(f"the note {path} in the vault is damaged, so the person's earlier state applies")
+
+
+def _report(people_run: PeopleRun) -> TaskResult:
+    """Return the return values that every call has."""
+    lines = summary.format_lines(people_run)
+    result: TaskResult = {
+        "changed": people_run.changed,
+        "progress": people_run.progress,
+        "totals": summary.count(people_run),
+        "lines": lines,
+        "warnings": list(dict.fromkeys(people_run.warnings)),
+    }
+    events = people_run.progress["events"]
+    if people_run.changed and events:
+        changes = [f"{event}: {', '.join(subjects)}\n" for event, subjects in events.items()]
+        result["diff"] = [{"before": "", "after": "".join(changes), "after_header": "people"}]
+    failure = summary.build_failure(people_run)
+    if failure:
+        result["problem"] = {"msg": failure.message, "error_class": failure.error_class}
+    return result
