@@ -1,0 +1,130 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+
+argument_specs:
+  main:
+    short_description: Give the people of a list their keys, and keep them current
+    version_added: 1.4.0
+    description:
+      - For each person who needs them, keys are generated on the host, archived if they decrypt, and certified. They leave it in one
+        PKCS#12 file, whose password is on a page for the help desk. A departure ends all the person's keys.
+      - One person's problem fails the host after the other people. The next run completes an interrupted one.
+      - Orders for named people require C(keyops_reason). Those for a device also require the duty restorer.
+    options:
+      keyops_people:
+        description:
+          - The path of a CSV file on the controller, or a list of dictionaries.
+          - The columns are C(id), C(name) and C(email), and optionally C(left), C(former_owners) and C(profile).
+        type: raw
+        required: true
+      keyops_people_keys:
+        description: The keys of each person. An entry takes those options of C(keyops_keys) that describe a key and its certificate.
+        type: list
+        elements: dict
+        default: [{purpose: smime_encryption}]
+      keyops_people_passwords_to:
+        description: The help desk's encryption certificate, as a path on the controller or as PEM text. The pages are encrypted to it.
+        type: str
+      keyops_people_plaintext_pages:
+        description: Whether to write the pages, with their passwords, unencrypted. It replaces C(keyops_people_passwords_to).
+        type: bool
+        default: false
+      keyops_people_dir:
+        description: >-
+          Directory on the host for C(files), C(pages) and C(certificates). The default is C(people) in the state directory.
+        type: path
+      keyops_people_keep_valid:
+        description: Whether a valid archived key of the person's ID, or of a former owner, counts as current.
+        type: bool
+        default: false
+      keyops_people_departures:
+        description: Confirms exactly this many departures. Required for more than ten that are also over a tenth of the list.
+        type: int
+      keyops_people_resend:
+        description: IDs or addresses of people whose file or password never arrived. They get new keys.
+        type: list
+        elements: str
+        default: []
+      keyops_people_new_device:
+        description: IDs or addresses of people who get new keys and, after a quorum's approval, all their decryption keys.
+        type: list
+        elements: str
+        default: []
+      keyops_people_lost_device:
+        description: Like C(keyops_people_new_device), but the keys that were delivered before are also banned and revoked.
+        type: list
+        elements: str
+        default: []
+      keyops_issuer:
+        description:
+          - The issuer for keys that have a C(request). An item of C(keyops_keys) can override it with C(issuer), or disable it
+            with C(issuer=false). Without an issuer, you obtain the certificates yourself.
+          - Set exactly one of C(acme), C(pki), C(authority), C(tasks) and C(self_signed).
+          - C(acme) is an ACME server, as in the option C(acme) of the module acme_order.
+          - C(pki) is a PKI engine of a vault server. It requires C(role), and accepts C(mount) (default V(pki)), C(days), and
+            C(vault) for a server or credential other than C(keyops_vault).
+          - C(authority) is a CA whose key is in a file or on a token. It requires C(key) and C(certificate), and accepts the
+            other options of the module signed_certificates, except C(requests). C(host) is the inventory host that has the CA's
+            key; the default is the controller.
+          - C(tasks) is the absolute path of a task file on the controller. It is included for each certificate with
+            C(keyops_to_certify), like C(keyops_rotation_certify) of the role rotate.
+          - C(self_signed) has each signing key sign its own certificate. It accepts C(days). Without that, the string
+            V(self_signed) suffices.
+        type: raw
+        default: {}
+      __keyops_vault:  # Ansible would evaluate every login of a variable that is listed under its own name
+        aliases: [keyops_vault]
+        description: >-
+          The vault, as in the option C(vault) of the modules.
+          Required to archive or recover keys. Without it, signing keys are not entered in the signing register.
+        type: dict
+      keyops_recovery_groups:
+        description: The recovery groups, as in the module key_archive. If empty, nothing is archived.
+        type: list
+        elements: dict
+        default: []
+      keyops_minimum_threshold:
+        description: Recovery groups with a smaller threshold are refused.
+        type: int
+        default: 2
+      keyops_policy:
+        description:
+          - The policy to enforce, as in the option C(policy) of the modules. It is a dictionary or the name of a built-in
+            profile.
+          - If unset, no policy is checked.
+        type: raw
+      keyops_state_dir:
+        description: Directory on the host for receipts. The default is the same as in the modules.
+        type: path
+      keyops_rotate_ahead:
+        description:
+          - A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).
+          - It is due no earlier than the last third of that lifetime, or the last half of one under ten days.
+          - The role rotate renews it then, and the role provision warns.
+        type: str
+        default: 30d
+      keyops_requester_key:
+        description: Path of the requester's signing key on the host. It signs the recovery request and the summary.
+        type: str
+      keyops_requester_certificate:
+        description: The requester's certificate, as PEM text or as an absolute path on the host.
+        type: str
+      keyops_requester_passphrase:
+        description: Passphrase of C(keyops_requester_key).
+        type: str
+        no_log: true
+      keyops_requester_pin:
+        description: User PIN of the token that C(keyops_requester_key) is on.
+        type: str
+        no_log: true
+      keyops_letters_dir:
+        description: Directory on the controller for letters and replies. The default is C(letters) next to a SQLite vault.
+        type: str
+      keyops_strict:
+        description:
+          - Whether mistakes in the inventory are errors before any change, instead of warnings at the end. Mistakes are unknown
+            variables with the prefix C(keyops_), and encryption keys that would not be archived although C(archive) is not false.
+        type: bool
+        default: false
