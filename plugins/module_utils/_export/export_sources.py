@@ -94,7 +94,7 @@ class SourceKey:
         chain: The DER certificates of its CAs.
         friendly_name: From the options, the certificate's common name or the file name.
         other_certificates: The key's further DER certificates, which old mail may name.
-        without_issuer: The key's DER certificates whose issuers are not in ``chain``.
+        without_issuer: A decryption key's DER certificates whose issuers are not in ``chain``.
     """
 
     item: KeyItem = field(repr=False)
@@ -238,7 +238,7 @@ def _validate_key(spec: ExportSpec, item: KeyItem, evidence: Evidence, request: 
         certificate=chosen.own[0] if chosen.own else None,
         chain=chosen.chain,
         other_certificates=chosen.own[1:],
-        without_issuer=chosen.without_issuer,
+        without_issuer=chosen.without_issuer if usage in usages.NONSIGNING else (),
     )
 
 

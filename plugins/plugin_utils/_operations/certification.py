@@ -42,10 +42,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import EXTENDED_KEY_USAGES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostReply,
@@ -391,14 +393,27 @@ def _record_issued_certificates(host: ManagedHost, plans: Sequence[CertificatePl
         known = key_notes.parse_certificate(host.name, certificate.facts.der)
         if known is not None:
             known_certificates.append(known)
-        if plan.new_certificate and plan.csr and plan.csr.usage in NONSIGNING:
-            chains.append([part.der for part in certificate.parts])
-            if plan.item["issuer_id"]:
-                issuer_ids[certificate.facts.der] = plan.item["issuer_id"]
+        if plan.new_certificate and plan.item["issuer_id"] and plan.csr and plan.csr.usage in NONSIGNING:
+            issuer_ids[certificate.facts.der] = plan.item["issuer_id"]
+        chains.append(_list_delivered_chain(plan))
     are_new = all(plan.refused_certificate is None for plan in plans)  # a refused one is found again by each run
     key_notes.add_certificates(host.vault, known_certificates, are_new)
     issuer_notes.add(host.vault, issuer_ids)
-    ca_chains.add(host.vault, host.name, chains)
+    ca_chains.add(host.vault, host.name, filter(None, chains))
+
+
+def _list_delivered_chain(plan: CertificatePlan) -> list[bytes]:
+    """Return a new DER certificate and those of its CAs, if it is for decryption or for mail; otherwise nothing."""
+    certificate = plan.new_certificate
+    if certificate is None or plan.csr is None:
+        return []
+    is_for_mail = EXTENDED_KEY_USAGES["emailProtection"] in (certificate.facts.extended_key_usage or ())
+    if plan.csr.usage not in NONSIGNING and not is_for_mail:
+        return []
+    chain = [part.der for part in certificate.parts]
+    issued_by = plan.reply.issued_by if plan.reply else plan.item["issued_by"]  # a root is only here
+    chain += [block.content for block in pem.split((issued_by or "").encode()) if block.label in pem.CERTIFICATE]
+    return list(dict.fromkeys(chain))
 
 
 def _share_certificates(host: ManagedHost, plans: list[CertificatePlan]) -> list[CertificatePlan]:

@@ -22,9 +22,11 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     FrozenRefused,
+    KeyopsError,
     OptionError,
     PolicyRefused,
     UsageConflictRefused,
@@ -32,13 +34,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import check_against_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import stray_secrets
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths, stray_secrets
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
@@ -257,14 +260,32 @@ def _check_standing(
 def _exchange_certificates(
     task: ControllerTask[protocol.Options], keys: Sequence[protocol.FactsRow], failures: ExportFailures
 ) -> dict[str, list[str]]:
-    """Store the chains that the host has for its decryption keys, and return the vault's certificates by key ID."""
+    """Store the chains that the host has for its decryption keys, and return further certificates by key ID."""
+    keys = [key for key in keys if key["usage"] in usages.NONSIGNING and key["position"] not in failures]
+    if not keys:
+        return {}
+    issuers = _read_issuers(task)
     local = []
     for key in keys:
-        if key["usage"] in usages.NONSIGNING and key["position"] not in failures:
-            local.append((key["key_id"], list(map(canonical.decode_base64, key["local_certificates"]))))
+        local.append((key["key_id"], [*map(canonical.decode_base64, key["local_certificates"]), *issuers]))
     if not task.check_mode:
         delivered_certificates.remember_chains(task.vault, task.host, local)
-    return delivered_certificates.find(task.vault, dict(local))
+    found = delivered_certificates.find(task.vault, dict(local))
+    issuer_texts = [pem.write("CERTIFICATE", issuer).decode() for issuer in issuers]
+    return {key_id: texts + issuer_texts for key_id, texts in found.items()}
+
+
+def _read_issuers(task: ControllerTask[protocol.Options]) -> list[bytes]:
+    """Return the DER certificates of the host's CAs on the controller. A problem is only a warning."""
+    issuers = []
+    try:
+        for path in dict.fromkeys(task.find_chain_files().on_controller if task.find_chain_files else ()):
+            file = certificate_files.read(controller_paths.resolve_near_playbook(path, task.playbook_dir))
+            if file:
+                issuers += [certificate.der for certificate in file.certificates]
+    except KeyopsError as error:
+        task.warn(f"an exported certificate may lack its chain: {error}")
+    return issuers
 
 
 def _apply_export_rule(rule: Rule | None, row: protocol.FactsRow) -> list[str]:

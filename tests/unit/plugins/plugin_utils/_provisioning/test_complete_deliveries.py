@@ -104,7 +104,7 @@ def test_an_export_teaches_the_vault_a_chain(station: Station) -> None:
     station.files.pair("ben", "ec", "keyAgreement", ca="third")
     station.scene.archive(station.machine, "ben.key", item={"usage": "key_agreement"})
     item = station.item("ben")
-    item["keys"][0]["chain"] = [str(station.folder / "third.pem")]
+    item["keys"][0].update(usage="key_agreement", chain=[str(station.folder / "third.pem")])
     station.export(item)
     key_id = station.files.key_id("ben")
     with station.open_vault() as vault:
@@ -172,6 +172,7 @@ def test_a_bad_export_holds_back_no_other(station: Station, change: dict, error:
 def test_a_key_stays_if_only_that_of_a_failed_export_opens_its_file(station: Station) -> None:
     station.files.pair("ben", "ec", "keyAgreement")
     bad = station.item("ben", dest="/proc/none/b.p12")
+    bad["keys"][0]["usage"] = "key_agreement"
     with pytest.raises(_errors.FileError) as caught:
         station.export(bad, station.item(encrypt_to={"certificate": station.files.pem("ben")}))
     assert str(station.folder / "mail.key") in caught.value.result["_needed_keys"]
