@@ -21,6 +21,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from key_files.people_station import Station
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import envelope, passwords
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key, relayed_keys
@@ -115,6 +116,15 @@ def test_no_part_of_a_generated_secret_is_predictable(generate):
     for characters in zip(*(text.replace("-", "") for text in texts)):
         assert len(set(characters)) > 1
     assert any(len(set(text.split("-"))) == text.count("-") + 1 for text in texts), "a group is repeated"
+
+
+def test_each_file_of_a_person_has_a_generated_password_of_its_own(tmp_path, monkeypatch):
+    generated = [passwords.generate(), passwords.generate()]
+    monkeypatch.setattr(passwords, "generate", iter(generated).__next__)
+    station = Station(tmp_path)
+    for token, password in zip(("first", "second"), generated):
+        station.deliver(station.prepare(token))
+        assert station.read_password(token) == password
 
 
 def test_each_run_has_its_own_secret_for_rejected_pins():

@@ -45,6 +45,7 @@ NEW_OBJECT = "a token object that this call has just created, and that was never
 FRAGMENT = "a public key, a certificate, or an unusable fragment that an interrupted run has left"
 NO_KEY = "refuses a destination that holds a key (test_key_as_destination.py)"
 OWN_FORMAT = "refuses a destination that is not an earlier output"
+PERSONAL_FILE = "a person's PKCS#12 file or its page; the decryption keys in it are archived"
 OWN_NAME = "a file whose name and ending the collection chooses"
 
 #: By file and function, why it cannot destroy the last copy of a decryption key.
@@ -89,6 +90,19 @@ SAFE = {
     "module_utils/_disks/relayed_keys.py": {"generate": STATE, "delete_one_time_key": STATE},
     "module_utils/_rehearsal/workspace.py": {"Workspace.remove": STATE, "Workspace._destroy_objects": FRAGMENT},
     "module_utils/_exports.py": {"write": STATE},
+    "module_utils/_people/address_book.py": {"publish": OWN_NAME, "unpublish": OWN_NAME},
+    "module_utils/_people/releases.py": {
+        "withdraw": PERSONAL_FILE,
+        "_stage": PERSONAL_FILE,
+        "_remove_staged": PERSONAL_FILE,
+        "_give_name": "refuses a destination that exists",
+    },
+    "module_utils/_people/work_directories.py": {
+        "WorkDirectory.write_record": STATE,
+        "WorkDirectory.write_package": PERSONAL_FILE,
+        "WorkDirectory.remove_package": PERSONAL_FILE,
+        "WorkDirectory.remove": "refuses a directory that has a key file",
+    },
     "module_utils/_fs/posix_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
     "module_utils/_fs/safe_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
     "module_utils/_tasks/csr.py": {"_write_csrs": NO_KEY},

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import NewFile
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import list_names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Work
 
@@ -125,7 +126,8 @@ class WorkDirectory:
 
     def require_no_keys(self) -> None:
         """Raise StateError if the directory has a key file, which only a removal with evidence may delete."""
-        key_files = self.list_key_files()
+        paths = [os.path.join(self.path, name) for name in list_names(self.path)]
+        key_files = [path for path in paths if path.endswith(".key") or _has_pem_key(path)]
         if key_files:
             raise StateError(
                 f"{self.path} is not deleted, because it still has the key {key_files[0]}; run the playbook people "
@@ -139,6 +141,13 @@ class WorkDirectory:
             shutil.rmtree(self.path)
         except OSError as error:
             raise safe_directories.explain_error(error, self.path) from error
+
+
+def _has_pem_key(path: str) -> bool:
+    """Return whether a file has a private key in PEM. A killed run's temporary file was never in use."""
+    if safe_directories.is_temporary_name(os.path.basename(path)) or os.path.islink(path) or not os.path.isfile(path):
+        return False
+    return pem.has_private_key_label(safe_files.read_file(path))
 
 
 def _read_key_id(path: str) -> str:
