@@ -30,7 +30,7 @@ options:
   key_owner:
     description: >-
       Selects all keys of this owner, instead of O(keys). If neither is set, O(purpose=protect) covers every key that is
-      not yet protected.
+      not yet protected. The ID or address of a person in C(keyops_people) selects their whole history.
     type: str
   reason:
     description: The reason, 1 to 500 characters. It is signed and shown to the agents.

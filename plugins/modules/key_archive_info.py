@@ -212,6 +212,11 @@ results:
       type: list
       elements: dict
       returned: success
+key_owner:
+  description: The owner that O(key_owner) means, which for a person's address is their ID. Null without that option.
+  returned: success
+  type: str
+  version_added: 1.4.0
 complete:
   description: Whether all matching keys were returned. V(false) if O(limit) truncated the results.
   returned: success

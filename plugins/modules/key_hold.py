@@ -28,7 +28,7 @@ options:
   key_owner:
     description: >-
       Select all keys that are currently archived for this owner, instead of O(keys). Run the task again to cover keys
-      that are archived later.
+      that are archived later. The ID or address of a person in C(keyops_people) selects their whole history.
     type: str
   reason:
     description: >-

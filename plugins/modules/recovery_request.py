@@ -84,7 +84,9 @@ options:
         description: Ignored, so that items in the form of O(keys) are accepted.
         type: str
   key_owner:
-    description: The person or service that the keys belong to, as archived. Required unless O(disk) is set.
+    description:
+      - The person or service that the keys belong to, as archived. Required unless O(disk) is set.
+      - An address that only one person in C(keyops_people) has had means that person's ID, unless it owns keys itself.
     type: str
   disk:
     description:

@@ -316,6 +316,11 @@ def person(id_digest: str, number: int) -> str:
     return f"{PEOPLE}{id_digest[:32]}{number:012d}"
 
 
+def person_name(name_digest: str, number: int) -> str:
+    """Return the vault path of a note that leads from an ID, an address or a former owner to a person."""
+    return f"freezes/name/{name_digest[:32]}{number:012d}"
+
+
 def observed_keys(host_digest: str, number: int) -> str:
     """Return the vault path of a note in the journal of a host's certificates."""
     return f"signing/installed/{host_digest[:32]}{number:012d}"

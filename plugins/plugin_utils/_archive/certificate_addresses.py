@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
@@ -15,22 +15,29 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 def collect(revisions: Sequence[Record]) -> set[str]:
     """Return the normalized addresses in all certificates of a key's archive records."""
     addresses: set[str] = set()
-    for der in _list_certificates(revisions):
+    for der in list_certificates(revisions):
         addresses |= email_addresses.parse(der)
     return addresses
 
 
-def is_certified_for(revisions: Sequence[Record], name: str) -> bool:
-    """Return whether a name is an address in a key's certificates. Certificates without its bytes are not parsed."""
-    address = email_addresses.normalize(name)
-    if "@" not in address or not address.isascii():
-        return False
-    if not any(address.encode() in der.lower() for der in _list_certificates(revisions)):
-        return False
-    return address in collect(revisions)
+def collect_personal(revisions: Sequence[Record]) -> set[str]:
+    """Return the addresses of a key's owner. A key that its host owns may be anybody's, so it has none."""
+    return collect([revision for revision in revisions if revision.key_owner != revision.host])
 
 
-def _list_certificates(revisions: Sequence[Record]) -> set[bytes]:
+def select_certified(certificates: Iterable[bytes], addresses: Collection[str]) -> set[str]:
+    """Return those of the normalized addresses that are in a certificate. One without their bytes is not parsed."""
+    encoded = [address.encode() for address in addresses if "@" in address and address.isascii()]
+    certified: set[str] = set()
+    for der in certificates:
+        lowered = der.lower()
+        if any(address in lowered for address in encoded):
+            certified |= email_addresses.parse(der).intersection(addresses)
+    return certified
+
+
+def list_certificates(revisions: Sequence[Record]) -> set[bytes]:
+    """Return the DER certificates in a key's archive records."""
     certificates: set[bytes] = set()
     for revision in revisions:
         certificates.update(revision.certificates)

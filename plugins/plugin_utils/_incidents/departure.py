@@ -33,10 +33,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import Section
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys, OwnerKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.remaining_copies import Copy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import SUCCESSOR_SUFFIX
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_names import Owner
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
@@ -65,7 +66,10 @@ class Outcome:
 
 @dataclass(frozen=True)
 class Departure:
-    """One owner's departure. ``owner`` is normalized, and in check mode ``vault`` is a copy in memory."""
+    """One owner's departure. ``owner`` is normalized, and in check mode ``vault`` is a copy in memory.
+
+    ``address`` is the normalized name that the operator has given, if that is not the person's ID.
+    """
 
     vault: Vault
     log: TaskLog
@@ -73,6 +77,7 @@ class Departure:
     options: IncidentOptions
     check_mode: bool
     inventory: Sequence[str]
+    address: str = ""
 
     def record(
         self,
@@ -90,11 +95,13 @@ class Departure:
                 numbers in ``revoked_by_hand`` may then be other people's.
         """
         known = known or KnownKeys(self.vault, hosts)
-        selected = owner_keys.select(known, items, self.owner, former_owners or ())
+        person = known.people.get(self.owner)
+        further_owners = person.former_owners if person and former_owners is None else former_owners
+        selected = owner_keys.select(known, items, self.owner, further_owners or (), self.address)
         has_left = bool(standing.find_departed_owners(self.vault, [self.owner]))
         if not has_left:  # 1
             self._require_no_host(known, hosts)
-            if former_owners is None and self.owner not in known.people:
+            if further_owners is None:
                 self._require_known(selected)
             self._require_no_dependents(known, selected, items)
         spared = self._spare_servers(known, selected, items)
@@ -171,7 +178,7 @@ class Departure:
             if item.is_absent:
                 continue
             current = known.list_keys_of(item)[-1:]
-            ends = selected.owners & item.people or not ending.isdisjoint(current)
+            ends = selected.includes(item) or not ending.isdisjoint(current)
             if (ends and item.has_services) or not of_cas.isdisjoint(current):
                 blocking.append(f"{item.host}:{item.location}")
         if blocking:
@@ -197,7 +204,7 @@ class Departure:
             if key_id not in in_use or key_id in ended:
                 continue
             names = certified_names.read_certificate(certificate.der)
-            is_personal = not selected.owners.isdisjoint(names.list_people(""))
+            is_personal = not selected.addresses.isdisjoint(names.list_people(""))
             if names.is_server or (key_id in with_services and not is_personal):
                 selected.certificates.remove(certificate)
                 selected.key_ids.discard(key_id)
@@ -262,6 +269,22 @@ class Departure:
             ("Archives, which are left as they are", _describe_keys(known, copies, archived)),
             ("Items that are no longer provisioned or renewed", [f"{item.host}:{item.location}" for item in own_items]),
         ]
+
+
+def resolve_owner(vault: Vault, name: str, items: Sequence[OwnedItem], hosts: Collection[str]) -> Owner:
+    """Return whom the name of a departed owner means, or raise OptionError if several people have had it."""
+    normalized = departures.normalize(name)
+
+    def is_owner() -> bool:
+        if departures.read_states(vault, [normalized]):
+            return True
+        owners = [item.owner for item in items]
+        owners += [statement.owner for statement in KnownKeys(vault, hosts).latest.values()]
+        return any(departures.normalize(owner) == normalized for owner in owners)
+
+    owner = owner_names.resolve(vault, name, is_owner, ignores_case=True)
+    owner.require_unambiguous("departed_owner")
+    return owner
 
 
 def _is_in_use(copy: Copy) -> bool:

@@ -188,6 +188,7 @@ class OwnerKeys:
 
     Attributes:
         owners: The normalized names whose keys end.
+        addresses: The normalized names whose personal certificates end, whoever owns the key.
         key_ids: The owner's keys.
         certificates: The unexpired certificates to revoke.
         mentions: The unexpired certificates that have the owner's address, but are a server's, a CA's or a team's.
@@ -197,6 +198,7 @@ class OwnerKeys:
     """
 
     owners: set[str] = field(default_factory=set)
+    addresses: set[str] = field(default_factory=set)
     key_ids: set[str] = field(default_factory=set)
     certificates: list[Certificate] = field(default_factory=list)
     mentions: list[Certificate] = field(default_factory=list)
@@ -204,23 +206,35 @@ class OwnerKeys:
     still_certified: set[str] = field(default_factory=set)
     names: set[str] = field(default_factory=set)
 
+    def includes(self, item: OwnedItem) -> bool:
+        """Return whether an item has one of the owners, or requests a personal certificate for one of the addresses."""
+        is_owned = departures.normalize(item.owner) in self.owners & item.people
+        return is_owned or not self.addresses.isdisjoint(item.people)
 
-def select(known: KnownKeys, items: Sequence[OwnedItem], owner: str, former_owners: Iterable[str] = ()) -> OwnerKeys:
+
+def select(
+    known: KnownKeys, items: Sequence[OwnedItem], owner: str, former_owners: Iterable[str] = (), address: str = ""
+) -> OwnerKeys:
     """Return the keys and certificates of an owner, whose name is normalized. ``items`` are the whole inventory's.
 
     Args:
-        former_owners: A person's further names. One that another person has too selects nothing.
+        former_owners: A person's further key owners. One that another person has too selects nothing.
+        address: The normalized address by which the operator has named the person.
     """
-    selected = OwnerKeys({owner})
+    selected = OwnerKeys({owner}, {owner, address} - {""})
     for name in map(departures.normalize, former_owners):
         if known.person_ids.get(name, set()) <= {owner}:
             selected.owners.add(name)
+    if owner in known.people:  # an ID may be an address that has passed on
+        for person_id, person in known.people.items():
+            if person_id != owner:
+                selected.addresses.difference_update(person.addresses, person.former_addresses)
     foreign = _list_keys_of_other_people(known, owner, selected.owners)  # 5
 
     for key_id, statement in known.latest.items():  # 1
         name = departures.normalize(statement.owner)
         selected.names.add(name)
-        is_certified = not selected.owners.isdisjoint(known.certified_people.get(key_id, ()))  # 3
+        is_certified = not selected.addresses.isdisjoint(known.certified_people.get(key_id, ()))  # 3
         is_own = name in selected.owners or is_certified or known.recipients.get(key_id) == owner
         if is_own and key_id not in foreign:
             selected.key_ids.add(key_id)
@@ -228,7 +242,7 @@ def select(known: KnownKeys, items: Sequence[OwnedItem], owner: str, former_owne
 
     for item in items:  # 2
         selected.names |= item.people
-        if selected.owners & item.people:
+        if selected.includes(item):
             selected.key_ids.update(set(_list_unowned_keys(known, item)) - foreign)
 
     for certificate, names in known.unexpired:  # 4
@@ -237,11 +251,11 @@ def select(known: KnownKeys, items: Sequence[OwnedItem], owner: str, former_owne
         selected.names |= people
         if certificate.key_id in foreign:
             selected.still_certified.add(certificate.key_id)
-        elif certificate.key_id in selected.key_ids or selected.owners & people:
+        elif certificate.key_id in selected.key_ids or selected.addresses & people:
             selected.certificates.append(certificate)
         else:
             selected.still_certified.add(certificate.key_id)
-            if selected.owners & names.addresses:
+            if selected.addresses & names.addresses:
                 selected.mentions.append(certificate)
             elif not people:
                 selected.anonymous.append(certificate)
@@ -262,8 +276,11 @@ def list_same_address(known: KnownKeys, selected: OwnerKeys, owner: str) -> list
     """Return a line for each personal certificate that has an address of a listed person, and is not selected."""
     person = known.people.get(owner)
     addresses = {*person.addresses, *person.former_addresses} if person else set()
+    foreign = _list_keys_of_other_people(known, owner, selected.owners)
     lines = []
     for certificate, names in known.unexpired:
+        if certificate.key_id in foreign:
+            continue
         ownership = known.latest.get(certificate.key_id)
         if ownership and addresses & names.list_people(ownership.owner) and certificate not in selected.certificates:
             lines.append(f"{ownership.owner}: {certificate.summary}")

@@ -545,6 +545,15 @@ KINDS = (
         Merge.LATEST,
     ),
     Kind(
+        "person_name",
+        "name of a person",
+        "freezes/name/<id32><n12>",
+        "keyops-person-name",
+        _OBSERVERS,
+        Damage.REPORTED,
+        Merge.UNION,
+    ),
+    Kind(
         "person",
         "state of a person",
         "signing/person/<id32><n12>",

@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._options import S
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -92,7 +92,20 @@ def find_departed(vault: Vault | None, items: Sequence[OwnedItem]) -> dict[Owned
     for item in items:
         people |= item.people
     departed = standing.find_departed_owners(vault, people)
-    return {item: min(item.people & departed) for item in items if item.people & departed}
+    if vault is None or not departed:
+        return {}
+
+    addresses = set()
+    for item in items:
+        addresses |= (item.people & departed) - {departures.normalize(item.owner)}
+    successors = owner_names.find_successors(vault, addresses)
+    departed_items = {}
+    for item in items:
+        owner = departures.normalize(item.owner)
+        names = [name for name in item.people & departed if owner not in successors.get(name, ())]
+        if names:
+            departed_items[item] = min(names)
+    return departed_items
 
 
 def explain_departure(item: OwnedItem, person: str) -> str:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OwnerRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -25,6 +25,9 @@ def refuse(vault: Vault | None, plans: Sequence[CertificatePlan]) -> list[Certif
             people_by_key_id[plan.csr.content.key_id] = certified_names.read_csr(plan.csr.content).list_people("")
     departed_keys = standing.find_departed_keys(vault, people_by_key_id)
     departed_people = standing.find_departed_owners(vault, frozenset().union(*people_by_key_id.values()))
+    if vault and departed_people:
+        successors = owner_names.find_successors(vault, departed_people)
+        departed_people = frozenset(address for address in departed_people if not successors[address])
 
     checked = []
     for plan in plans:

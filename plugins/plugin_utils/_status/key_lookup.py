@@ -27,7 +27,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_names import Owner
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import volume_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey, Recoverability
@@ -50,8 +52,10 @@ _EVENTS_PER_BATCH = 200
 _DECORATION = re.compile(r"^[a-z0-9 ]*=|^0x|[\s:\u200e\u200f\u2026.-]")
 
 
-def find_keys(survey: Survey, text: str) -> list[Recoverability]:
+def find_keys(survey: Survey, text: str, owner: Owner | None = None) -> list[Recoverability]:
     """Return the keys with this owner, host, e-mail address, serial number, thumbprint or key ID prefix, oldest first.
+
+    If the text means a person, who is then ``owner``, their whole history matches too.
 
     Raises:
         ObjectNotFound: No archived key matches.
@@ -65,7 +69,7 @@ def find_keys(survey: Survey, text: str) -> list[Recoverability]:
         names = _collect_names(assessed.key, certificates)
         all_names |= names
         has_name = any(_normalize(name) == query for name in names)
-        if has_name or _matches_digits(assessed.key, certificates, digits):
+        if has_name or _is_in_history(assessed.key, owner) or _matches_digits(assessed.key, certificates, digits):
             matches.append(assessed)
 
     if not matches:
@@ -78,6 +82,21 @@ def find_keys(survey: Survey, text: str) -> list[Recoverability]:
             f"thumbprint, or at least {_MIN_PREFIX_LENGTH} digits of a key ID. Signing keys are never archived"
         )
     return sorted(matches, key=_get_archive_time)
+
+
+def resolve_owner(vault: Vault, survey: Survey, text: str) -> Owner:
+    """Return whom the text of a search means, if it is a name."""
+
+    def owns_keys() -> bool:
+        return any(_is_in_history(assessed.key, Owner(text)) for assessed in survey.keys.values())
+
+    return owner_names.resolve(vault, text, owns_keys)
+
+
+def _is_in_history(key: ArchivedKey, owner: Owner | None) -> bool:
+    if owner is None:
+        return False
+    return any(revision.key_owner == owner.name or owner.is_former(revision.key_owner) for revision in key.revisions)
 
 
 def _get_archive_time(assessed: Recoverability) -> str:

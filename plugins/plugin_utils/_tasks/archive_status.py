@@ -58,7 +58,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             raise OptionError(
                 "recovery_groups: today's agents are unknown; set keyops_recovery_groups in the inventory"
             )
-        matches = _find_keys(task, survey, find) if find else []
+        matches, find_warnings = _find_keys(task, survey, find) if find else ([], [])
         events, index = activity.read_events_and_index(task.vault)
         histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
         certificates = certificate_states.read_report(task.vault, hosts, events)
@@ -100,14 +100,22 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "status": status,
         "results": rows,
         "lines": lines,
+        "warnings": find_warnings,
     }
 
 
-def _find_keys(task: ControllerTask[protocol.Options], survey: Survey, text: str) -> list[Recoverability]:
-    """Search the archived keys. The error for a signing key's short ID has the full one, which a ban needs."""
+def _find_keys(
+    task: ControllerTask[protocol.Options], survey: Survey, text: str
+) -> tuple[list[Recoverability], list[str]]:
+    """Search the archived keys, and return them with warnings about the people who have that name.
+
+    The error for a signing key's short ID has the full one, which a ban needs.
+    """
+    owner = key_lookup.resolve_owner(task.vault, survey, text)
     try:
-        return key_lookup.find_keys(survey, text)
+        return key_lookup.find_keys(survey, text, owner), [owner.problem] if owner.problem else list(owner.warnings)
     except ObjectNotFound as error:
+        owner.require_unambiguous("find")
         key_ids = short_ids.find_key_ids(task.vault, text)
         if not key_ids:
             raise

@@ -127,7 +127,8 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
     if task.params["purpose"] == "protect" and not listed_ids and not owner:
         return _list_keys_to_protect(task.vault), []
 
-    key_ids = sorted(key_history.read_selected_keys(task.vault, listed_ids, owner))
+    selected, warnings = key_history.read_selected_keys(task.vault, listed_ids, owner)
+    key_ids = sorted(selected)
     reasons = _find_exclusion_reasons(task, key_ids)
     if not listed_ids:
         for key_id in write_offs.read(task.vault, records.read_valid(task.vault, key_ids)):
@@ -136,7 +137,7 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
     chosen = [key_id for key_id in key_ids if key_id not in reasons]
     left_out = [f"{key_id} ({reason})" for key_id, reason in reasons.items()]
     if not left_out:
-        return chosen, []
+        return chosen, warnings
     if listed_ids or not chosen:
         text = f"keys: the decision cannot include {len(left_out)} of these keys: {join_first(left_out, 5)}"
         remedy = offer("Leave them out", "correct")
@@ -145,7 +146,7 @@ def _choose_keys(task: ControllerTask[protocol.Options]) -> tuple[list[str], lis
         if any(reason.startswith(_IN_USE) for reason in reasons.values()):
             remedy += ". To end the use of a disk key, rotate it, retire its host, or provision with retired: true"
         raise OptionError(f"{text}. {remedy}")
-    return chosen, [f"{len(left_out)} keys are left out: {join_first(left_out, 20)}"]
+    return chosen, [*warnings, f"{len(left_out)} keys are left out: {join_first(left_out, 20)}"]
 
 
 def _find_exclusion_reasons(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> dict[str, str]:

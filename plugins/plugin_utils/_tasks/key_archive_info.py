@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import (
@@ -56,7 +56,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     listing = records.list_objects(task.vault, after) if key_ids is None else _list_record_paths(task.vault, key_ids)
     rows = _iterate_archive_facts(task.vault, listing)
+    warnings: list[str] = []
     if owner is not None:
+        resolved = key_history.resolve_owner(task.vault, owner)
+        owner = resolved.name
+        warnings += resolved.warnings
+        for former_owner in sorted(resolved.former_owners):
+            warnings.append(f"the history of {owner!r} also has the keys of the former owner {former_owner!r}")
         rows = (row for row in rows if owner in _list_owners(row))
 
     results: list[protocol.Row] = []
@@ -65,7 +71,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     is_complete = True
     if limit is not None:
         is_complete = next(rows, None) is None
-    return {"changed": False, "results": results, "complete": is_complete}
+    return {"changed": False, "results": results, "complete": is_complete, "key_owner": owner, "warnings": warnings}
 
 
 def _list_owners(row: protocol.ArchiveFacts) -> set[str | None]:

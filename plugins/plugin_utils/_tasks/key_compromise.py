@@ -46,7 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     stolen_copies,
     stolen_disk_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure, resolve_owner
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, proven_keys, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
@@ -181,9 +181,11 @@ def _read_failures(task: ControllerTask[protocol.Options], hosts: Iterable[str])
 
 def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem]) -> TaskResult:
     """Record that an owner has left or returned. The result names no key and no host, so none is searched."""
-    departure = Departure(
-        task.vault, task.log, departures.normalize(owner), task.params, task.check_mode, task.inventory
-    )
+    resolved = resolve_owner(task.vault, owner, owned, task.hosts)
+    name = departures.normalize(resolved.name)
+    given = departures.normalize(owner)
+    address = "" if given == name else given
+    departure = Departure(task.vault, task.log, name, task.params, task.check_mode, task.inventory, address)
     outcome = departure.cancel() if task.params["returned"] else departure.record(owned, task.hosts)
     remaining_steps = outcome.revoked.list_remaining_steps() + lost_records.list_remaining_steps()
     return {
@@ -198,7 +200,7 @@ def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Se
         "to_confirm": outcome.revoked.to_confirm,
         "revocation_reason": "cessationOfOperation",
         "left": remaining_steps,
-        "lines": _finish_report(task, outcome.sections, remaining_steps + outcome.manual_steps),
+        "lines": _finish_report(task, outcome.sections, [*remaining_steps, *outcome.manual_steps, *resolved.warnings]),
     }
 
 

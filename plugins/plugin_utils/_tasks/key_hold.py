@@ -32,12 +32,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Add or release legal holds on archived keys."""
+    warnings: list[str] = []
     if task.params["state"] == "absent":
         result = _release_holds(task)
         changed_state = "released"
         unchanged_state = "has no hold"
     else:
-        result = _add_holds(task)
+        result, warnings = _add_holds(task)
         changed_state = "held"
         unchanged_state = "already held"
     if task.check_mode:
@@ -46,16 +47,16 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     states = {}
     for row in result["results"]:
         states[row["key_id"]] = changed_state if row["changed"] else unchanged_state
-    return {**result, "summary": key_summary.summarize(task.vault, states)}
+    return {**result, "summary": key_summary.summarize(task.vault, states), "warnings": warnings}
 
 
-def _add_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
-    """Add a legal hold to each selected key that does not already have one with the same reason."""
+def _add_holds(task: ControllerTask[protocol.Options]) -> tuple[protocol.Result, list[str]]:
+    """Add a legal hold to each selected key that has none with the same reason. Return the result, and warnings."""
     params = task.params
     if not params["reason"]:
         raise OptionError("reason: is required to place a hold")
 
-    chosen = key_history.read_selected_keys(task.vault, params["keys"], params["key_owner"])
+    chosen, warnings = key_history.read_selected_keys(task.vault, params["keys"], params["key_owner"])
     destroyed = destroyed_archives.find(task.vault, chosen)
     if params["keys"] and destroyed:
         remedy = offer("Leave such keys out", "correct")
@@ -77,7 +78,7 @@ def _add_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
 
     added = set(keys_to_hold)
     rows = [protocol.Row(key_id=key_id, changed=key_id in added) for key_id in key_ids]
-    return {"changed": bool(keys_to_hold), "results": rows}
+    return {"changed": bool(keys_to_hold), "results": rows}, warnings
 
 
 def _require_not_being_destroyed(task: ControllerTask[protocol.Options], key_ids: Sequence[str]) -> None:

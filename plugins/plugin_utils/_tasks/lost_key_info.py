@@ -56,6 +56,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if requested_keys.includes_lost(selection, task.params["places"]):
         result = _compare(task)
     requests = requested_keys.plan(selection, task.params["key_owner"], result.get("lost", []))
+    if selection["all"] and not selection["email"] and task.params["key_owner"]:
+        owners = key_history.list_owners_to_request(task.vault, task.params["key_owner"])
+        requests = [{**requests[0], "key_owner": owner} for owner in owners]
     return {**result, "requests_to_create": requests}
 
 

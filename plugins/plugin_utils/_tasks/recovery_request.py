@@ -101,11 +101,15 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         ]
     elif items is None:
         with task.log.refusals_recorded("request", []):
-            archived, key_ids, warnings = _select_owner_keys(task.vault, key_owner, task.params["email"])
+            history = key_history.read(task.vault, key_owner)
+            key_owner = history.owner.name
+            archived, key_ids, warnings = _select_owner_keys(task.vault, history, task.params["email"])
         items = [
             protocol.KeyItem(key_id=key_id, key=None, pin=None, extractable=False, through_memory=False)
             for key_id in key_ids
         ]
+    else:
+        key_owner = key_history.resolve_owner(task.vault, key_owner).name
     key_ids = [short_ids.expand_key_id(task.vault, item["key_id"], "key_id") for item in items]
     items = [{**item, "key_id": key_id} for item, key_id in zip(items, key_ids)]
     if not key_ids:
@@ -253,13 +257,15 @@ def _omit_disk_keys(key_owner: str, history: KeyHistory) -> tuple[KeyHistory, li
     return replace(history, revisions=others), warnings
 
 
-def _select_owner_keys(vault: Vault, key_owner: str, email: str | None) -> tuple[ArchivedKeys, list[str], list[str]]:
+def _select_owner_keys(
+    vault: Vault, history: KeyHistory, email: str | None
+) -> tuple[ArchivedKeys, list[str], list[str]]:
     """Select the archived keys to recover when the task names only their owner, and possibly an address.
 
     Returns:
         What the vault stores about the owner's keys, the IDs of those to request, and a warning for each other key.
     """
-    history = key_history.read(vault, key_owner)
+    key_owner = history.owner.name
     if email:
         history = history.select_by_address(key_owner, email)
     history, omissions = _omit_disk_keys(key_owner, history)
@@ -267,9 +273,7 @@ def _select_owner_keys(vault: Vault, key_owner: str, email: str | None) -> tuple
     destroyed = _find_destroyed(vault, history.revisions)
     key_ids, warnings = choose_keys(key_owner, history, archived.frozen, destroyed)
     warnings += omissions
-
-    if history.other_owners:
-        warnings.append(f"this request is incomplete. {history.explain_other_owners(key_owner)}")
+    warnings += history.list_request_warnings()
 
     valid = {key_id: records.list_valid(history.revisions[key_id]) for key_id in key_ids}
     written_off = write_offs.read(vault, valid)

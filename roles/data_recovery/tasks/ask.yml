@@ -35,7 +35,7 @@
   vars:
     __keyops_data_lines:
       - "Request ID: {{ keyops_request.request_id | default('(none in check mode)', true) }}"
-      - "Key owner:  {{ keyops_data_owner }}"
+      - "Key owner:  {{ keyops_request.key_owner }}"
       - "Code:       {{ keyops_request.request_id | keyops.lifecycle.code if keyops_request.request_id | default('') else '(none)' }}"
       - Tell the agents the code by telephone or in a meeting.
     # An earlier run has said to whom its letters go, and this one reads the replies.

@@ -28,11 +28,21 @@
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_data_found
 
+- name: Look up the ID of an owner who is given by address
+  keyops.lifecycle.key_archive_info:
+    vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
+    key_owner: "{{ keyops_data_owner }}"
+    keys: []
+  register: __keyops_data_owner_found
+  when:
+    - __keyops_data_before.sound
+    - __keyops_data_before.key_owner != keyops_data_owner
+
 - name: Check that the sealed directory is unmodified and belongs to this owner
   ansible.builtin.assert:
     that:
       - __keyops_data_before.sound
-      - __keyops_data_before.key_owner == keyops_data_owner
+      - __keyops_data_before.key_owner == __keyops_data_owner_found.key_owner | default(keyops_data_owner)
     fail_msg: >-
       {{ keyops_data_folder }} was sealed{{ ' and has since been modified: ' ~ __keyops_data_before.problems | join('; ')
       if __keyops_data_before.problems else ' for another owner. Choose another keyops_data_folder' }}.

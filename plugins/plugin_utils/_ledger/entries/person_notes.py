@@ -20,7 +20,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -67,6 +67,7 @@ def add(vault: Vault, people: Sequence[Person]) -> list[Person]:
     Raises:
         StateError: Another run has changed one of them since it was read. The others may have been stored.
     """
+    person_names.record(vault, people)
     stored = [dataclasses.replace(person, revision=person.revision + 1) for person in people]
     created = times.format_time(times.now())
     objects = {}

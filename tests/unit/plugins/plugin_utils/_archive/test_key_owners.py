@@ -11,9 +11,15 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.filter.requests_by_owner import requests_by_owner
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.lost_key_requests import choose_owner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_names, person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 ALICE = "alice@example.com"
+MAIDEN = "alice.maiden@example.com"
 BOB = "bob@example.com"
 
 
@@ -100,6 +106,138 @@ def test_the_remedy_of_a_hold_for_an_address_selects_only_its_keys(scene, statio
     listed = str(raised.value).partition("keyops_decision_keys=")[2]
     result = station.run("key_hold", keys=listed, reason="lawsuit")
     assert {row["key_id"] for row in result["results"]} == key_ids
+
+
+def open_scene_vault(scene):
+    return open_vault({"path": str(scene.vault_path)}, False)
+
+
+def list_person(scene, person_id, *addresses, **facts):
+    """Store a new state of a person, as the playbook people does."""
+    vault = open_scene_vault(scene)
+    known = person_notes.read_all(vault)[0].get(person_id.lower())
+    person_notes.add(vault, [Person(person_id, addresses=addresses, revision=known.revision if known else 0, **facts)])
+
+
+def hold(station, key_owner):
+    result = station.run("key_hold", key_owner=key_owner, reason="lawsuit")
+    return {row["key_id"] for row in result["results"]}, " ".join(result.get("warnings", []))
+
+
+def test_keys_with_the_owners_other_address_are_named_with_a_remedy(scene, station):
+    old = add_key(scene, station, "old", MAIDEN, key_owner=MAIDEN)
+    new = add_key(scene, station, "new", f"{ALICE},email:{MAIDEN}", key_owner=ALICE)
+
+    key_ids, result = request_all(scene, station, ALICE)
+    (warning,) = result["warnings"]
+    assert key_ids == [new] and old in warning
+    assert f"-e keyops_key_owner={MAIDEN} -e keyops_request_email={MAIDEN}" in warning
+    held, warning = hold(station, ALICE)
+    assert held == {new} and warning.endswith(f"keyops_decision_keys={old}")
+    assert hold(station, MAIDEN)[1].endswith(f"keyops_decision_keys={new}")
+
+
+def test_an_address_that_only_one_person_has_had_means_their_id(scene, station):
+    key_id = add_key(scene, station, "alice", ALICE, key_owner="E1")
+    list_person(scene, "E1", ALICE, former_addresses=(MAIDEN,))
+
+    assert hold(station, MAIDEN.upper()) == ({key_id}, "")
+    key_ids, result = request_all(scene, station, ALICE)
+    assert (key_ids, result["key_owner"]) == ([key_id], "E1")
+    assert request_all(scene, station, ALICE, keys=[{"key_id": key_id}])[1]["key_owner"] == "E1"
+    info = station.run("key_archive_info", key_owner=MAIDEN)
+    assert ([row["key_id"] for row in info["results"]], info["key_owner"]) == ([key_id], "E1")
+    status = station.run("archive_status", find=MAIDEN, recovery_groups=scene.groups())
+    assert [row["key_id"] for row in status["results"]] == [key_id]
+
+
+def test_an_address_that_has_passed_on_selects_nobody_and_takes_no_key_with_it(scene, station):
+    first = add_key(scene, station, "first", ALICE, key_owner="E1")
+    add_key(scene, station, "second", ALICE, key_owner="E2")
+    people = [Person("E1", former_addresses=(ALICE,)), Person("E2", addresses=(ALICE,))]
+    person_notes.add(open_scene_vault(scene), people)
+
+    with pytest.raises(OptionError, match="IDs 'E1', 'E2'"):
+        hold(station, ALICE)
+    with pytest.raises(OptionError, match="IDs 'E1', 'E2'"):
+        request_all(scene, station, ALICE)
+    assert hold(station, "E1") == ({first}, "")
+    status = station.run("archive_status", find=ALICE, recovery_groups=scene.groups())
+    assert len(status["results"]) == 2 and "IDs 'E1', 'E2'" in status["warnings"][0]
+
+
+def test_an_address_with_a_damaged_note_selects_nobody(scene, station):
+    key_id = add_key(scene, station, "alice", ALICE, key_owner="E1")
+    list_person(scene, "E1", ALICE)
+    open_scene_vault(scene).create({paths.person_name(notes.hash_host(ALICE), 2): b"damaged"})
+
+    with pytest.raises(OptionError, match="damaged"):
+        hold(station, ALICE)
+    assert hold(station, "E1")[0] == {key_id}
+
+
+def test_an_address_that_owns_keys_keeps_its_meaning_and_the_id_is_named(scene, station):
+    imported = add_key(scene, station, "old", ALICE, key_owner=ALICE)
+    new = add_key(scene, station, "new", ALICE, key_owner="E1")
+    list_person(scene, "E1", ALICE)
+
+    held, warning = hold(station, ALICE)
+    assert held == {imported} and "the ID 'E1'" in warning
+    held, warning = hold(station, "E1")
+    assert held == {new} and imported in warning
+
+
+def test_a_history_includes_the_former_owners_until_the_list_is_corrected(scene, station):
+    imported = add_key(scene, station, "old", MAIDEN, key_owner="Maiden")
+    new = add_key(scene, station, "new", ALICE, key_owner="E1")
+    list_person(scene, "E1", ALICE, former_owners=("maiden",))
+
+    assert hold(station, ALICE) == ({imported, new}, "")
+    key_ids, result = request_all(scene, station, ALICE)
+    assert key_ids == [new] and "-e keyops_key_owner=Maiden" in result["warnings"][0]
+    planned = station.run("lost_key_info", keys=[], key_owner="E1", selection={"all": True})
+    assert planned["requests_to_create"] == [{"key_owner": "E1"}, {"key_owner": "Maiden"}]
+
+    list_person(scene, "E1", ALICE)
+    assert hold(station, ALICE) == ({new}, "")
+
+
+@pytest.mark.parametrize("other", [Person("shared"), Person("E2", former_owners=("shared",))], ids=["ID", "former"])
+def test_a_former_owner_that_another_person_has_too_is_only_named(scene, station, other):
+    add_key(scene, station, "old", BOB, key_owner="shared")
+    new = add_key(scene, station, "new", ALICE, key_owner="E1")
+    person_notes.add(open_scene_vault(scene), [Person("E1", former_owners=("shared",)), other])
+
+    held, warning = hold(station, "E1")
+    assert held == {new} and "'shared' are not covered" in warning
+
+
+def test_a_person_leaves_by_address_with_their_former_owners_and_returns(scene, station):
+    own = add_key(scene, station, "own", ALICE, key_owner="E1")
+    former = add_key(scene, station, "former", BOB, key_owner="maiden")
+    unclaimed = add_key(scene, station, "unclaimed", MAIDEN, key_owner="somebody")
+    list_person(scene, "E1", ALICE, MAIDEN, former_owners=("maiden",))
+    vault = open_scene_vault(scene)
+
+    result = station.run("key_compromise", departed_owner=ALICE, reason="left")
+
+    assert standing.find_departed_keys(vault, [own, former, unclaimed]) == {own, former}
+    assert standing.find_departed_owners(vault, ["E1", ALICE, "maiden"]) == {"e1"}
+    assert any("somebody: serial" in line for line in result["lines"])
+    assert not station.run("key_compromise", departed_owner="e1", reason="left")["changed"]
+    assert station.run("key_compromise", departed_owner=ALICE, reason="back", returned=True)["changed"]
+    assert not standing.find_departed_keys(vault, [own, former])
+
+
+def test_the_index_grows_only_with_new_names(scene, station):
+    add_key(scene, station, "alice", ALICE, key_owner="E1")
+    vault = open_scene_vault(scene)
+    list_person(scene, "E1", ALICE)
+    before = list(vault.list("freezes/name/"))
+    list_person(scene, "E1", ALICE, name="Alice")
+
+    assert list(vault.list("freezes/name/")) == before
+    assert [person.id for person in person_names.find(vault, [ALICE])[ALICE].people] == ["E1"]
 
 
 @pytest.mark.parametrize(

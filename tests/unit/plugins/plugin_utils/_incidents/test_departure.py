@@ -17,7 +17,8 @@ from simulation.player import playbooks
 from simulation.player.runs import Run
 from simulation.steps import agents
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes, person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 ALICE = "alice@example.com"
@@ -137,6 +138,35 @@ def test_an_address_selects_personal_certificates_but_not_those_of_servers_and_t
     station.run("rotate")
     assert read_serials(server, team).isdisjoint(old_serials)
     assert station.revoked == read_serials(personal)
+
+
+def list_people(station, *people):
+    """Store people as the playbook people does."""
+    person_notes.add(open_vault({"path": str(station.world.vault_path)}, False), people)
+
+
+def test_an_id_that_is_an_address_leaves_without_the_keys_of_its_next_holder(station):
+    first = station.add("first", request=for_mail(ALICE), key_owner=ALICE)
+    second = station.add("second", request=for_mail(ALICE), key_owner="E2")
+    station.run("provision")
+    list_people(station, Person(ALICE, former_addresses=(ALICE,)), Person("E2", addresses=(ALICE,)))
+
+    station.leave()
+    assert station.revoked == read_serials(first)
+
+    old_serials = read_serials(second)
+    station.world.clock.advance(days=80)
+    station.run("rotate")
+    assert read_serials(second) != old_serials
+
+
+def test_a_departure_by_an_address_of_several_people_lists_their_ids(station):
+    station.add("first", request=for_mail(ALICE), key_owner="E1")
+    station.run("provision")
+    list_people(station, Person("E1", former_addresses=(ALICE,)), Person("E2", addresses=(ALICE,)))
+
+    assert "IDs 'E1', 'E2'" in station.leave(succeeds=False).message
+    assert station.revoked == set()
 
 
 def test_a_key_from_before_its_item_had_an_owner_is_found_but_not_an_earlier_key_at_that_path(station):
