@@ -22,11 +22,14 @@ from simulation import checks, history, starts, tokens
 from simulation.history import Result
 from simulation.steps import STEPS
 
+_STARTS = {start.name: start for start in starts.CYCLE}
+
 
 def main() -> int:
     """Return the exit status: 0 if every history has passed."""
     parser = argparse.ArgumentParser(prog="python -m simulation", description=__doc__)
     parser.add_argument("--histories", type=_parse_count, default=1, help="the first has the seed KEYOPS_SEED itself")
+    parser.add_argument("--start", choices=_STARTS, help="of all histories; by default, they take each in turn")
     parser.add_argument("--steps", type=int, default=40, help="of each history")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--shrink", type=float, default=120, metavar="SECONDS", help="time limit; 0 does not shrink")
@@ -79,7 +82,7 @@ def _replay(path: Path) -> int:
 
 
 def _run_histories(arguments: argparse.Namespace, parent: Path) -> int:
-    seeds = starts.list_seeds(soak.SEED, arguments.histories)
+    seeds = starts.list_seeds(soak.SEED, arguments.histories, _STARTS.get(arguments.start))
     names = [*(f"step: {name}" for name in STEPS), *(f"check: {check.__name__}" for check in checks.ALL)]
     names += [f"start: {start.name}" for start in starts.CYCLE]
     counts = Counter(dict.fromkeys(names, 0))  # so that what is never reached is shown too

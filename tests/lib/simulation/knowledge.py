@@ -27,12 +27,25 @@ def record(step: Transition) -> None:
     if step.is_success_of("deliver"):
         removed = [copy.key for copy in step.before.copies if not step.after.is_on_a_host(copy.key)]
         told.with_owners.update(key.key_id for key in removed)
+    if step.is_success_of("people"):
+        _record_deliveries(step)
     if step.run.playbook == "archive" and not step.run.check_mode and not step.fault:
         _record_refusals(step)
     if step.run.playbook in ("recover", "restore_host"):
         _record_unknown_chains(step)
     if step.is_success_of("merge"):
         _record_merge(step)
+
+
+def _record_deliveries(step: Transition) -> None:
+    told = step.ledger.told
+    for parcel in step.after.released:
+        if parcel.is_history or parcel in step.before.released:
+            continue
+        told.with_owners.update(parcel.keys)
+        told.owners.update(dict.fromkeys(parcel.keys, parcel.person_id))
+        told.certificates.update(certificate.serial_number for certificate in parcel.list_certificates())
+        told.signing.update(key_id for key_id in parcel.keys if step.ledger.keys[key_id].signs)
 
 
 def _record_merge(step: Transition) -> None:

@@ -16,9 +16,11 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-from simulation import age_format, locations, pki, services
+from simulation import age_format, locations, parcels, pki, services
 from simulation.hosts import Host, is_for_decryption
 from simulation.mesh import MEMBER_KEY
+from simulation.parcels import Parcel
+from simulation.staff import STATION
 from simulation.token_reader import TokenObject
 from simulation.tokens import Token
 from simulation.vault_reader import VaultContents
@@ -177,6 +179,8 @@ class State:
         ever_revoked: Those that were on it at any time until then.
         issued: The serial numbers of all certificates that were seen until then.
         has_issuer_key: Whether the key of the fleet's CA is in its file or on its token.
+        parcels: By path, the files for people that are on the station.
+        released: All such files that could be taken at any time until then, oldest first.
     """
 
     vault: VaultContents
@@ -189,6 +193,8 @@ class State:
     token_objects: dict[Host, list[TokenObject]]
     deposits: dict[str, VaultContents]
     has_issuer_key: bool
+    parcels: dict[str, Parcel]
+    released: list[Parcel]
 
     def find_key(self, path: str) -> Key | None:
         """Return the key at this path or URI."""
@@ -225,6 +231,7 @@ class Ledger:
         token_users: By token and label, the names of the hosts that may have used the key, and have not given it up.
         rollbacks: Each restore of the vault, oldest first.
         mesh_chains: Each chain that a member of the mesh has presented.
+        parcel_reader: It knows all pages that the station has written.
     """
 
     def __init__(self, world: World) -> None:
@@ -240,6 +247,8 @@ class Ledger:
         self.token_users: dict[tuple[Token, str], set[str]] = {}
         self.rollbacks: list[Rollback] = []
         self.mesh_chains: list[bytes] = []
+        self.parcel_reader = parcels.ParcelReader()
+        self._released: list[Parcel] = []
         self._world = world
         self._deposits: dict[bytes, VaultContents] = {}
         self._ever_revoked: set[int] = set()
@@ -278,6 +287,8 @@ class Ledger:
         files = (
             _read_files(world.authority.directory) | _read_files(world.desk) | _read_files(world.office.inbox.parent)
         )
+        vault = VaultContents(world.vault_path)
+        on_station = self._find_parcels(vault) if world.staff else {}
         copies = []
         token_objects = {host: host.token.read_objects() for host in world.machines if host.token}
         for host in world.machines:
@@ -294,8 +305,7 @@ class Ledger:
             if copy.is_predecessor and copy.key.replaced is None:
                 copy.key.replaced = world.clock.now()
         self._record_mesh_chains(files)
-        vault = VaultContents(world.vault_path)
-        self._add_disk_keys(vault)
+        self._add_keys_from_vault(vault)
 
         crl = world.authority.read_crl()
         revoked = {entry.serial_number for entry in crl or ()}
@@ -308,7 +318,18 @@ class Ledger:
         deposits = self._read_deposits(files)
         has_issuer_key = self._has_issuer_key(files)
         return State(
-            vault, files, copies, crl, revoked, self._ever_revoked, issued, token_objects, deposits, has_issuer_key
+            vault,
+            files,
+            copies,
+            crl,
+            revoked,
+            self._ever_revoked,
+            issued,
+            token_objects,
+            deposits,
+            has_issuer_key,
+            on_station,
+            self._released,
         )
 
     def observe_run(self) -> State:
@@ -318,6 +339,45 @@ class Ledger:
         for key_id in self.keys.keys() - known:
             self.keys[key_id].is_generated = True
         return state
+
+    def _find_parcels(self, vault: VaultContents) -> dict[str, Parcel]:
+        """Return the station's files for people, and learn their keys, which one run both generates and removes."""
+        staff = self._world.staff
+        files = _read_files(staff.station.directory)
+        notes = parcels.read_notes(vault.objects)
+        for _id, note in sorted(
+            notes.items()
+        ):  # the names of working directories are random, and must not set the order
+            for delivery in note["deliveries"]:
+                for path in sorted(staff.work_directory.glob(f"{delivery['token']}/*.key")):
+                    self.add_key(self._parse(files[str(path)]).key)
+
+        found = self.parcel_reader.read(staff, files)
+        for path, parcel in found.items():
+            self._add_keys_of(parcel)
+            if not parcel.is_released and Path(path) in staff.list_waiting("files"):
+                self._record_release(parcel, notes[parcel.person_id])
+        taken = set(_read_files(staff.taken).values())
+        for parcel in self._released:
+            parcel.is_taken = parcel.content in taken
+        return found
+
+    def _add_keys_of(self, parcel: Parcel) -> None:
+        for key_id, private_key in parcel.keys.items():
+            key = self.add_key(private_key)
+            for certificate in parcel.list_certificates(key_id):
+                key.certificates[certificate.serial_number] = certificate
+                key.signs |= pki.allows_signing(certificate)
+
+    def _record_release(self, parcel: Parcel, note: dict) -> None:
+        histories = [delivery["file"] for delivery in note["deliveries"] if delivery["cause"] == "history"]
+        parcel.is_history = parcel.name in map(os.path.basename, histories)
+        parcel.is_released = True
+        self._released = [*self._released, parcel]
+        for key_id in parcel.keys:
+            key = self.keys[key_id]
+            key.was_in_use = True
+            key.has_messages |= not key.signs
 
     def _record_mesh_chains(self, files: dict[str, bytes]) -> None:
         for member in self._world.mesh.members if self._world.mesh else ():
@@ -357,13 +417,14 @@ class Ledger:
         order = list(self.keys.values())
         return sorted(copies, key=lambda copy: -order.index(copy.key))
 
-    def _add_disk_keys(self, vault: VaultContents) -> None:
-        """Learn the new disk keys from the vault, since they exist nowhere else."""
+    def _add_keys_from_vault(self, vault: VaultContents) -> None:
+        """Learn the new keys that exist nowhere else: disk keys, and those that the station has given up at once."""
         for key_id, revisions in vault.records.items():
-            if key_id not in self.keys and revisions[0]["place"].startswith("luks:"):
+            is_disk_key = revisions[0]["place"].startswith("luks:")
+            if key_id not in self.keys and (is_disk_key or revisions[0]["host"] == STATION):
                 pkcs8 = vault.decrypt(key_id, self._world.office.agents.values())
                 key = self.add_key(serialization.load_der_private_key(pkcs8, None))
-                key.disk_key = pkcs8[-71:]
+                key.disk_key = pkcs8[-71:] if is_disk_key else None
 
     def list_disk_keys(self, state: State, host: Host) -> list[Key]:
         """Return the disk keys that the vault has under a host's present name, oldest first."""
@@ -373,7 +434,8 @@ class Ledger:
     def _find_copies(self, host: Host, files: dict[str, bytes]) -> list[Copy]:
         contents = {}
         for path in sorted(files, key=_remove_random_parts):
-            if path.startswith(str(host.disk)) and not path.startswith(f"{host.disk}/state/"):
+            is_state = path.startswith(f"{host.disk}/state/") and not path.startswith(f"{host.disk}/state/people/work/")
+            if path.startswith(str(host.disk)) and not is_state:
                 contents[path] = self._parse(files[path])
         keys = {path: self.add_key(content.key) for path, content in contents.items() if content.key}
 

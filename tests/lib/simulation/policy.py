@@ -42,11 +42,13 @@ class Policy:
 
     Attributes:
         rules: By its name in ``RULES``, whether each is enforced. The others only warn.
+        allows_delivery_of_signing_keys: Whether any policy also has the rule that ``people`` needs for them.
     """
 
     def __init__(self) -> None:
         """Start without a rule."""
         self.rules: dict[str, bool] = {}
+        self.allows_delivery_of_signing_keys = False
 
     def build_variables(self) -> dict:
         """Return the variable ``keyops_policy``, or nothing if there is no rule."""
@@ -55,6 +57,8 @@ class Policy:
             rule = RULES[name]
             for usage in rule.usages:
                 usages.setdefault(usage, {})[rule.name] = {"value": rule.value, "enforce": is_enforced}
+        if usages and self.allows_delivery_of_signing_keys:
+            usages["signature"] = {"export": "once"}
         return {"keyops_policy": {"usages": usages}} if usages else {}
 
     def list_enforced(self) -> list[Rule]:

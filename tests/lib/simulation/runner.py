@@ -42,9 +42,9 @@ class Manner:
     is_repeated: bool = False
 
     @classmethod
-    def choose(cls, choices: Choices) -> Manner:
+    def choose(cls, choices: Choices, max_kill: int = 140) -> Manner:
         """Choose at most one of the faults, or else whether to preview and repeat the run."""
-        for kind, maximum, probability in (("kill", 140, 0.16), ("full_disk", 60, 0.05), ("second_run", 16, 0.05)):
+        for kind, maximum, probability in (("kill", max_kill, 0.16), ("full_disk", 60, 0.05), ("second_run", 16, 0.05)):
             number = choices.maybe_number(kind, maximum, probability)
             if number:
                 return cls(Fault(kind, number))
@@ -115,6 +115,7 @@ class Simulation:
     def _run_once(self, run: Run, fault: Fault | None) -> Transition:
         before = self.state
         self._record_accepted_losses()
+        self._record_last_days(run)
         if "keyops_accept_rollback" in run.variables and not run.check_mode:
             self.ledger.forgotten_holds.clear()
         with mock.patch.dict(os.environ, self.world.build_environment()):
@@ -143,6 +144,11 @@ class Simulation:
             self.counts[f"check: {check.__name__}"] += bool(cases)
         knowledge.record(step)
         return step
+
+    def _record_last_days(self, run: Run) -> None:
+        if run.playbook == "people" and not run.check_mode:
+            for employee in self.world.staff.list_rows():
+                employee.may_have_left |= employee.has_left(self.world.clock.now())
 
     def _record_accepted_losses(self) -> None:
         """Record the losses that items accept: of all their keys, or with ``old_keys`` of their predecessors."""

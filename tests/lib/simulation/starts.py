@@ -181,6 +181,18 @@ OFFLINE_ROOT = Start(
     favoured_steps=(*_CA_STEPS, "take_root_offline", "scheduled_rotate", "audit", "lose_controller_state"),
 )
 
+#: A station has delivered the first keys of two people.
+PEOPLE = Start(
+    "people",
+    commands=("add_station",),
+    favoured_steps=(
+        *("join_staff", "renew_people", "marry", "leave_staff", "return_to_staff", "drop_row", "restore_row"),
+        *("resend", "new_device", "lost_device", "repeat_order", "steal_delivered_key", "dismiss_at_once"),
+        *("take_files", "take_files", "take_files", "pass_address", "rebuild_station"),
+    ),
+    omitted_fleet_choices=("post_quantum",),
+)
+
 #: The histories of one run take these in turn.
 CYCLE = (
     SCRATCH,
@@ -198,11 +210,17 @@ CYCLE = (
     THROUGH_MEMORY,
     PRIVATE_CA,
     OFFLINE_ROOT,
+    PEOPLE,
 )
 
 
-def list_seeds(first: str, count: int) -> list[str]:
-    """Return the seeds of this many histories. Each after the first ends with a dot and its number."""
+def list_seeds(first: str, count: int, start: Start | None = None) -> list[str]:
+    """Return the seeds of this many histories. Each after the first ends with a dot and its number.
+
+    With ``start``, each has a number that selects it.
+    """
+    if start:
+        return [f"{first}.{CYCLE.index(start) + turn * len(CYCLE)}" for turn in range(count)]
     numbered = [f"{first}.{number}" for number in range(1, count)]
     return [first, *numbered]
 

@@ -15,6 +15,7 @@ from simulation.mesh import Mesh
 from simulation.people import Office
 from simulation.player.runs import Site
 from simulation.policy import Policy
+from simulation.staff import STATION, Staff
 from simulation.tokens import Token
 
 
@@ -22,7 +23,7 @@ class World:
     """A small fleet in one directory.
 
     Attributes:
-        hosts: The hosts in the inventory, except the CA's and the mesh's.
+        hosts: The hosts in the inventory, except the CA's, the mesh's and the station.
         machines: Every host that exists, in the inventory or not.
         stale_entries: By the name of a host whose machine is switched off, the host that has taken over its address.
         variables: Further variables of the group ``all``.
@@ -33,6 +34,7 @@ class World:
         ca_token: The token that has the CA's key, or None while that is in a file.
         shared_token: The network HSM, if the fleet has one.
         mesh: The private CA that the inventory declares and its members, if there is one.
+        staff: The people whose keys a station generates, if there is one.
     """
 
     def __init__(self, directory: Path, clock: Clock) -> None:
@@ -48,6 +50,7 @@ class World:
         self.ca_token: Token | None = None
         self.shared_token: Token | None = None
         self.mesh: Mesh | None = None
+        self.staff: Staff | None = None
         self.is_post_quantum = False
         self.policy = Policy()
         self.office = Office(directory / "people", directory / "vault/letters", self.authority)
@@ -109,9 +112,16 @@ class World:
         self.mesh = Mesh(self.directory)
         self.machines += self.mesh.hosts
 
+    def add_staff(self) -> Staff:
+        """Install a station, and put it into the inventory with an empty staff list."""
+        self.staff = Staff(self.directory, self.authority)
+        self.machines.append(self.staff.station)
+        self.policy.allows_delivery_of_signing_keys = True
+        return self.staff
+
     def list_all_hosts(self) -> list[Host]:
-        """Return ``hosts`` and those of the mesh."""
-        return self.hosts + (self.mesh.hosts if self.mesh else [])
+        """Return ``hosts``, those of the mesh, and the station."""
+        return self.hosts + (self.mesh.hosts if self.mesh else []) + ([self.staff.station] if self.staff else [])
 
     def find_host(self, name: str) -> Host | None:
         """Return the host of this name in the inventory."""
@@ -125,6 +135,8 @@ class World:
         """Return the current inventory, and which of its hosts answer."""
         hosts = {host.name: host.build_variables() for host in self.list_all_hosts()}
         unreachable = {host.name for host in self.list_all_hosts() if not host.is_reachable}
+        if self.staff:
+            hosts[STATION].update(self.staff.build_variables())
         for name, host in self.stale_entries.items():
             hosts[name] = host.build_variables()
             hosts[name]["ansible_host"] = hosts[host.name]["ansible_host"] = host.name

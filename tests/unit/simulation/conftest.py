@@ -9,6 +9,7 @@ from luks.disk_site import DiskSite
 from simulation import history, runner
 from simulation.clock import Clock
 from simulation.player import playbooks
+from simulation.staff_site import StaffSite
 
 
 @pytest.fixture(name="simulation")
@@ -20,3 +21,8 @@ def _simulation():
 @pytest.fixture(name="disk_site")
 def _disk_site(simulation):
     return DiskSite(simulation.world)
+
+
+@pytest.fixture(name="staff_site")
+def _staff_site(simulation):
+    return StaffSite(simulation)

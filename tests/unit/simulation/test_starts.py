@@ -166,10 +166,17 @@ def test_all_favoured_steps_exist():
 
 
 @pytest.mark.parametrize("first", ["4711", "4711.5", "any.text"])
-def test_fifteen_histories_have_every_start(first):
-    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, 15)}
+def test_sixteen_histories_have_every_start(first):
+    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, 16)}
 
     assert taken == set(starts.CYCLE)
+
+
+def test_all_histories_can_have_one_start():
+    seeds = starts.list_seeds("4711", 3, starts.PEOPLE)
+
+    assert len(set(seeds)) == 3
+    assert set(map(starts.get_start, seeds)) == {starts.PEOPLE}
 
 
 @pytest.mark.system

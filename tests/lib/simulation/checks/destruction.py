@@ -112,6 +112,11 @@ def _is_delivered(step: Transition, copy: Copy) -> bool:
     return False
 
 
+def _is_packed(step: Transition, copy: Copy) -> bool:
+    """Return whether a signing key is in a person's file that its page opens. Any other key must be recoverable."""
+    return copy.key.signs and any(copy.key.key_id in parcel.keys for parcel in step.after.parcels.values())
+
+
 def _is_replaceable(key: Key) -> bool:
     return key.signs and not (key.is_ca or key.has_messages)
 
@@ -146,6 +151,7 @@ _REASONS: dict[str, Callable[[Transition, Copy], bool]] = {
     "is banned": _is_banned,
     "is given up by the operator": _is_requested,
     "is delivered": _is_delivered,
+    "is in a person's file": _is_packed,
     "is recoverable": _is_recoverable,
     "never came into use": _is_unused,
     "has signed, and is replaced": _is_replaced,

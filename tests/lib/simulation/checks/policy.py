@@ -133,6 +133,16 @@ def check_exports(step: Transition) -> Iterator[str]:
         exported = [path for path in step.list_changed_files() if path.endswith(".p12")]
         require(not exported, _PROMISE, f"{exported} was exported")
         yield "policy: nothing is exported"
+    if (
+        _is_governed(step)
+        and step.run.playbook == "people"
+        and step.world.policy.find_enforced("key_agreement", "export")
+    ):
+        for parcel in step.after.parcels.values():
+            is_new = parcel not in step.before.parcels.values()
+            signs = all(step.ledger.keys[key_id].signs for key_id in parcel.keys)
+            require(not is_new or signs or parcel.is_history, _PROMISE, f"{parcel.name} was written")
+        yield "policy: no person gets a new decryption key"
 
 
 def check_refusals(step: Transition) -> Iterator[str]:

@@ -112,9 +112,15 @@ def check_nothing_leaks(step: Transition) -> Iterator[str]:
             places[path] = re.sub(rb"AGE-SECRET-KEY-1(?![0-9A-Z]{58})", b"", places[path])
 
     keys = {copy.key for copy in step.before.copies + step.after.copies}
+    for parcel in step.after.parcels.values():
+        keys.update(step.ledger.keys[key_id] for key_id in parcel.keys)
     needles = {"the passphrase": [services.PASSPHRASE.encode()], "an age identity": [b"AGE-SECRET-KEY-1"]}
     needles.update({key.name: _list_encodings(key.private_key) for key in keys})
     needles["a disk's passphrase"] = [luks_images.PASSPHRASE.encode()]
+    needles["a person's password"] = [password.encode() for password in step.ledger.parcel_reader.list_passwords()]
+    needles["a person's file"] = []
+    for parcel in step.after.parcels.values():
+        needles["a person's file"] += _encode(parcel.content[-200:-176])
     needles["a PIN"] = [token_reader.PIN.encode(), tokens.SO_PIN.encode()]
     needles["a disk key"] = [key.disk_key for key in step.ledger.keys.values() if key.disk_key]
     everything = b"".join(places.values()).replace(b"\\n", b"").replace(b"\n", b"")
@@ -145,5 +151,9 @@ def _list_encodings(private_key: object) -> list[bytes]:
         number = private_key.private_numbers().p.to_bytes(512, "big")
     else:
         number = private_key.private_bytes_raw()
-    secret = number[-24:].replace(b"\n", b"")
+    return _encode(number[-24:])
+
+
+def _encode(part: bytes) -> list[bytes]:
+    secret = part.replace(b"\n", b"")
     return [secret, secret.hex().encode(), *(base64.b64encode(secret[offset:][:18]) for offset in range(3))]

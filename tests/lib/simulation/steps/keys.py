@@ -68,15 +68,17 @@ def import_key(simulation: Simulation, choices: Choices) -> None:
     key = simulation.ledger.add_key(pki.generate_key())
     key.has_messages = not signs
     key.signs_in_keystore = signs
-    _import_keystore(simulation, key, host, signs, manner)
+    import_keystore(simulation, key, host, signs, manner)
     if simulation.last.is_success_of("import_keys") and not signs:
         simulation.ledger.told.with_owners.add(key.key_id)
 
     if is_tried_again and simulation.last.is_success_of("import_keys"):
-        _import_keystore(simulation, key, host, False, Manner())
+        import_keystore(simulation, key, host, False, Manner())
 
 
-def _import_keystore(simulation: Simulation, key: Key, host: Host, signs: bool, manner: Manner) -> None:
+def import_keystore(
+    simulation: Simulation, key: Key, host: Host, signs: bool, manner: Manner, owner: str = "bob"
+) -> None:
     """Write a key with a new certificate to a PKCS#12 file in a new directory, and run ``import_keys`` for that."""
     directory = host.disk / f"old-{key.name}-{len(key.certificates)}"
     directory.mkdir(mode=0o700)
@@ -87,7 +89,7 @@ def _import_keystore(simulation: Simulation, key: Key, host: Host, signs: bool, 
     content = pkcs12.serialize_key_and_certificates(b"bob", key.private_key, certificate, None, encryption)
     (directory / "bob.p12").write_bytes(content)
     (host.disk / "list.csv").touch(0o600)
-    (host.disk / "list.csv").write_text(f"file,owner,password\nbob.p12,bob,{services.PASSPHRASE}\n")
+    (host.disk / "list.csv").write_text(f"file,owner,password\nbob.p12,{owner},{services.PASSPHRASE}\n")
 
     variables = {"keyops_import_dir": str(directory), "keyops_import_list": str(host.disk / "list.csv")}
     simulation.run(Run("import_keys", {"keyops_host": host.name, **variables}), manner)

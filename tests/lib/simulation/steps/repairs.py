@@ -36,12 +36,15 @@ def repair(simulation: Simulation, _choices: Choices) -> None:
     """End all faults and the policy, and then only follow remedies until all runs succeed. Every history ends so."""
     events.remove_faults(simulation)
     simulation.world.policy.rules.clear()
+    staff = simulation.world.staff
     for number in range(_MAX_ROUNDS):
         failures = []
-        for run in (*simulation.unfinished.values(), *_ROUTINE):
+        for run in (*simulation.unfinished.values(), *([Run("people")] if staff else []), *_ROUTINE):
             if run.playbook in ("status", "audit") and failures and number % 3 != 2:
                 continue  # they are slow, and mostly repeat what the others have said
             outcome = simulation.run(run)
+            if run.playbook == "people" and staff.take() and outcome.succeeded:
+                outcome = simulation.run(run)
             if known_faults.find(outcome.message):
                 simulation.counts["7: a known fault ends the history"] += 1
                 return

@@ -1,0 +1,152 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""After ``people`` has succeeded, the world matches the list. No run of it revokes what nobody has ended."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from cryptography import x509
+
+from simulation import pki
+from simulation.checks import deliveries, departures
+from simulation.checks.transition import Transition, require
+from simulation.staff import LOST_DEVICE, Employee, Order
+
+
+def _is_complete(step: Transition) -> bool:
+    """Return whether ``people`` has succeeded with a vault that has all that it was ever told."""
+    return step.is_success_of("people") and not step.ledger.has_unmerged_rollback
+
+
+def _has_left(step: Transition, employee: Employee) -> bool:
+    is_in_list = employee.is_listed and employee.has_left(step.world.clock.now())
+    return is_in_list or employee.id in step.ledger.told.departed
+
+
+def check_station_keeps_no_keys(step: Transition) -> Iterator[str]:
+    """Require that a successful run leaves no key file, and no file outside the directory from which it is taken."""
+    if not _is_complete(step):
+        return
+    staff = step.world.staff
+    left = [copy.path for copy in step.after.copies if copy.host is staff.station]
+    left += [path for path in step.after.parcels if Path(path) not in staff.list_waiting("files")]
+    require(not left, "people: left on the station", str(left))
+    yield "people: no key file stays on the station"
+
+
+def check_everyone_has_keys(step: Transition) -> Iterator[str]:
+    """Require valid certificates with today's name and addresses for everyone, and a page for each waiting file."""
+    if not _is_complete(step):
+        return
+    staff = step.world.staff
+    for employee in staff.list_rows():
+        if not _has_left(step, employee) and not employee.is_dismissed:
+            lacking = deliveries.list_lacking(step, step.after, employee, step.world.clock.now())
+            require(not lacking, "people: no keys", f"{employee.id} has no valid key for {lacking}")
+            yield "people: a person has valid keys"
+
+    pages = {path.name.partition(".txt")[0] for path in (*staff.list_waiting("pages"), *staff.taken.glob("*.txt*"))}
+    for path in staff.list_waiting("files"):
+        require(path.stem in pages, "people: no page", path.name)
+
+
+def check_ended_keys_are_revoked(step: Transition) -> Iterator[str]:
+    """Require the revocations and bans of a departure, and those of the run's order."""
+    if not _is_complete(step):
+        return
+    for employee in step.world.staff.list_rows():
+        if employee.has_left(step.world.clock.now()):
+            for parcel in deliveries.list_parcels(step.after, employee):
+                for key_id in parcel.keys:
+                    _require_revoked(step, key_id, f"{employee.id} has left")
+                    yield "people: a departure revokes a delivered key"
+        for order in employee.orders:
+            if order.reason == step.run.variables.get("keyops_reason"):
+                yield from _check_order(step, order)
+
+
+def _check_order(step: Transition, order: Order) -> Iterator[str]:
+    require(order.has_delivered, "people: no keys", f"the order {order.kind} has delivered nothing")
+    for key_id in order.earlier:
+        key = step.ledger.keys[key_id]
+        if key.signs or order.kind == LOST_DEVICE:
+            _require_revoked(step, key_id, f"the order is {order.kind}")
+            yield f"people: {order.kind} revokes a {'signing' if key.signs else 'decryption'} key"
+        if order.kind == LOST_DEVICE and not key.signs and step.after.vault.is_archived(key_id):
+            require(step.after.vault.has(f"freezes/ban/{key_id}"), "people: not banned", key.name)
+
+
+def _require_revoked(step: Transition, key_id: str, cause: str) -> None:
+    key = step.ledger.keys[key_id]
+    for serial, certificate in key.certificates.items():
+        is_ended = serial in step.after.ever_revoked or certificate.not_valid_after_utc <= step.world.clock.now()
+        require(is_ended, "people: not revoked", f"{cause}, and a certificate of {key.name} is still valid")
+
+
+def check_revocations_have_a_cause(step: Transition) -> Iterator[str]:
+    """Require that ``people`` revokes a key that a person has taken only for a departure, a ban or an order."""
+    if step.run.playbook != "people":
+        return
+    taken = {key_id: parcel for parcel in step.before.released if parcel.is_taken for key_id in parcel.keys}
+    for key in step.ledger.keys.values():
+        if not any(departures.was_revoked_by_run(step, serial) for serial in key.certificates):
+            continue
+        is_for_host = any(key_id == key.key_id for _directory, key_id in step.ledger.told.users)
+        require(not is_for_host, "people: revoked", f"{key.name} belongs to a host")
+        if key.key_id not in taken:
+            continue
+        employee = step.world.staff.employees[taken[key.key_id].person_id]
+        is_ordered = any(key.signs or order.kind == LOST_DEVICE for order in employee.orders)
+        is_banned = step.before.vault.has(f"freezes/ban/{key.key_id}")
+        require(is_ordered or is_banned or employee.may_have_left, "people: revoked", f"{key.name} of {employee.id}")
+        yield "people: a revocation has a cause"
+
+
+def check_address_book(step: Transition) -> Iterator[str]:
+    """Require that the address book has exactly the usable certificates of each person's last taken file."""
+    if not _is_complete(step):
+        return
+    staff = step.world.staff
+    published = {}
+    for path in staff.list_waiting("certificates"):
+        published[x509.load_pem_x509_certificate(path.read_bytes())] = path.name
+
+    now = step.world.clock.now()
+    for employee in staff.employees.values():
+        taken = [parcel for parcel in deliveries.list_parcels(step.after, employee) if parcel.is_taken]
+        latest = deliveries.find_latest(taken)
+        for purpose, certificate in latest.items():
+            name = published.pop(certificate, None)
+            detail = f"{purpose} of {employee.id}"
+            if deliveries.is_usable(step.after, certificate, now) and not _has_left(step, employee):
+                is_optional = not employee.is_listed or purpose not in staff.purposes or employee.is_dismissed
+                require(name or is_optional, "people: address book", f"it lacks {detail}")
+                require(not name or name.startswith(f"{employee.id}_"), "people: address book", f"{name} is {detail}")
+                yield "people: the address book has a taken certificate"
+            elif certificate.not_valid_after_utc > now:
+                require(not name, "people: address book", f"it still has {detail}")
+                yield "people: the address book lacks an ended certificate"
+    require(not published, "people: address book", f"nobody has the keys of {list(published.values())}")
+
+
+def check_ended_files_are_withdrawn(step: Transition) -> Iterator[str]:
+    """Require that no file waits for somebody who has left, and none with new keys that are banned or revoked."""
+    if not _is_complete(step):
+        return
+    staff = step.world.staff
+    for employee in staff.employees.values():
+        if _has_left(step, employee):
+            waiting = [*staff.list_waiting("files"), *staff.list_waiting("pages")]
+            names = [path.name for path in waiting if path.name.startswith(f"{employee.id}_")]
+            require(not names, "people: not withdrawn", f"{employee.id} has left, but {names} can be taken")
+    for parcel in step.after.parcels.values():
+        for certificate in () if parcel.is_history else parcel.list_certificates():
+            is_banned = step.after.vault.has(f"freezes/ban/{pki.compute_key_id(certificate.public_key())}")
+            require(not is_banned, "people: not withdrawn", f"{parcel.name} has a banned key")
+    for parcel in step.before.parcels.values():
+        if parcel not in step.after.parcels.values():
+            yield "people: a file is withdrawn"

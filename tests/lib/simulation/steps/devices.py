@@ -1,0 +1,109 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""People's files go astray, their devices are replaced or lost, and their keys are reported to ``compromise``."""
+
+from __future__ import annotations
+
+from simulation.checks import deliveries
+from simulation.choices import Choices
+from simulation.player.runs import Run
+from simulation.runner import Manner, Simulation
+from simulation.staff import LOST_DEVICE, NEW_DEVICE, RESEND, Employee, Order
+from simulation.steps import agents
+from simulation.steps.registry import step
+from simulation.steps.staff import choose_employee, choose_night, get_staff, list_working, pass_night
+
+
+def place_order(simulation: Simulation, employee: Employee, kind: str) -> Run:
+    """Note a new order, and return the run that starts and continues it."""
+    simulation.settle()
+    earlier: set[str] = set()
+    for parcel in deliveries.list_parcels(simulation.state, employee):
+        earlier.update(parcel.keys if parcel.is_taken else ())
+    order = Order(kind, get_staff(simulation).invent_word("ticket "), frozenset(earlier))
+    employee.orders.append(order)
+    return _build_run(employee, order)
+
+
+def _build_run(employee: Employee, order: Order) -> Run:
+    return Run("people", {f"keyops_people_{order.kind}": employee.id, "keyops_reason": order.reason})
+
+
+def _list_supplied(simulation: Simulation) -> list[Employee]:
+    """Return the working people for whom a file was ever released."""
+    return [employee for employee in list_working(simulation) if deliveries.list_parcels(simulation.state, employee)]
+
+
+def _order(simulation: Simulation, choices: Choices, kind: str) -> None:
+    """Run an order. For a device, the agents may then approve, after which the operator repeats it."""
+    employee = choose_employee(choices, _list_supplied(simulation))
+    is_approved = kind != RESEND and not choices.flag("unapproved", 0.25)
+    is_second_disturbed = is_approved and choices.flag("second", 0.5)
+    manner = Manner.choose(choices, max_kill=70)
+
+    run = place_order(simulation, employee, kind)
+    simulation.run(run, Manner() if is_second_disturbed else manner)
+    if is_approved:
+        agents.exchange_letters(simulation, rounds=1)
+        simulation.run(run, manner if is_second_disturbed else Manner())
+
+
+@step("staff", weight=2)
+def resend(simulation: Simulation, choices: Choices) -> None:
+    """Report that a file or password never arrived."""
+    _order(simulation, choices, RESEND)
+
+
+@step("staff", weight=2)
+def new_device(simulation: Simulation, choices: Choices) -> None:
+    """Order new keys and the history for a new device."""
+    _order(simulation, choices, NEW_DEVICE)
+
+
+@step("staff", weight=2)
+def lost_device(simulation: Simulation, choices: Choices) -> None:
+    """Report a lost device."""
+    _order(simulation, choices, LOST_DEVICE)
+
+
+@step("staff", weight=4)
+def repeat_order(simulation: Simulation, choices: Choices) -> None:
+    """Repeat one of a person's orders, finished or not. The agents may have answered their letters first."""
+    employee = choose_employee(choices, [employee for employee in list_working(simulation) if employee.orders])
+    order = choices.one("age", dict(enumerate(employee.orders[::-1][:2])))
+    is_approved = choices.flag("approved", 0.5)
+    manner = Manner.choose(choices, max_kill=70)
+    if is_approved:
+        agents.exchange_letters(simulation, rounds=1)
+    simulation.run(_build_run(employee, order), manner)
+
+
+@step("staff", weight=2)
+def steal_delivered_key(simulation: Simulation, choices: Choices) -> None:
+    """Report a key of a person's last file as stolen, whether or not the file was taken."""
+    employee = choose_employee(choices, _list_supplied(simulation))
+    latest = deliveries.find_latest(deliveries.list_parcels(simulation.state, employee))
+    certificate = choices.one("purpose", dict(sorted(latest.items())))
+    manner = choose_night(choices)
+
+    key = next(key for key in simulation.ledger.keys.values() if certificate.serial_number in key.certificates)
+    run = Run("compromise", {"keyops_compromised_keys": [key.key_id], "keyops_reason": "it is in a public backup"})
+    simulation.unfinished[key.name] = run
+    simulation.run(run)
+    pass_night(simulation, manner)
+
+
+@step("staff", weight=1)
+def dismiss_at_once(simulation: Simulation, choices: Choices) -> None:
+    """Report a departure to ``compromise``, before the list has it."""
+    supplied = _list_supplied(simulation)
+    employee = choose_employee(choices, supplied if len(supplied) > 1 else [])
+    manner = choose_night(choices)
+
+    employee.is_dismissed = employee.may_have_left = True
+    run = Run("compromise", {"keyops_departed_owner": employee.id, "keyops_reason": "dismissed"})
+    simulation.unfinished[employee.id] = run
+    simulation.run(run)
+    pass_night(simulation, manner)

@@ -1,0 +1,238 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The playbook ``people`` for each event in a person's life. The simulation's checks apply to every run as well."""
+
+import datetime
+import itertools
+
+import pytest
+from simulation import history, runner
+from simulation.checks import deliveries
+from simulation.clock import Clock
+from simulation.faults import Fault
+from simulation.player import playbooks
+from simulation.player.runs import Run
+from simulation.runner import Manner
+from simulation.staff_site import StaffSite
+
+_CAREFULLY = Manner(is_previewed=True, is_repeated=True)
+
+
+def _succeed(site, manner=None, **variables):
+    outcome = site.run(manner, **variables)
+    assert outcome.succeeded, outcome.message
+    return outcome
+
+
+def _yesterday(site):
+    return site.clock.now().date() - datetime.timedelta(days=1)
+
+
+def _is_banned(site, key):
+    return site.simulation.state.vault.has(f"freezes/ban/{key.key_id}")
+
+
+def test_a_new_person_gets_one_file_and_only_its_decryption_key_is_archived(staff_site):
+    person = staff_site.staff.hire()
+
+    _succeed(staff_site)
+
+    (parcel,) = staff_site.list_parcels(person)
+    decrypting, signing = staff_site.list_keys(parcel)
+    assert signing.signs
+    assert list(staff_site.simulation.state.vault.records) == [decrypting.key_id]
+    assert not staff_site.simulation.state.copies
+    assert not staff_site.list_names("certificates")
+
+
+@pytest.mark.system
+def test_certificates_are_published_once_the_file_is_taken(staff_site):
+    person = staff_site.supply()
+
+    outcome = _succeed(staff_site, _CAREFULLY)
+
+    assert '"warnings": ["' not in outcome.output
+    assert len(staff_site.list_names("certificates")) == 2
+    assert len(staff_site.list_parcels(person)) == 1
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(("days", "count"), [(25, 0), (65, 1), (400, 1)])
+def test_new_keys_are_delivered_when_a_certificate_is_due(staff_site, days, count):
+    person = staff_site.supply()
+    staff_site.clock.advance(days=days)
+
+    _succeed(staff_site, _CAREFULLY)
+
+    assert len(staff_site.take(person)) == count
+    assert not staff_site.simulation.state.revoked
+    assert not staff_site.simulation.state.vault.has("requests/")
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(("name", "address"), [("Uma Roth", None), (None, "roth@example.com")])
+def test_a_new_name_or_address_gets_new_keys_of_the_same_owner(staff_site, name, address):
+    person = staff_site.supply()
+    person.names.append(name or person.names[-1])
+    person.set_addresses(address or person.addresses[0])
+
+    _succeed(staff_site, _CAREFULLY)
+
+    (parcel,) = staff_site.take(person)
+    identities = [deliveries.read_identity(certificate) for certificate in parcel.list_certificates()]
+    assert identities == [(person.names[-1], set(person.addresses))] * 2
+    assert [records[0]["key_owner"] for records in staff_site.simulation.state.vault.records.values()] == [
+        person.id
+    ] * 2
+
+
+def test_a_departure_revokes_the_keys_and_withdraws_the_file(staff_site):
+    person = staff_site.staff.hire()
+    _succeed(staff_site)
+    person.left = _yesterday(staff_site)
+
+    _succeed(staff_site)
+
+    (parcel,) = staff_site.list_parcels(person)
+    assert all(map(staff_site.is_revoked, staff_site.list_keys(parcel)))
+    assert staff_site.list_names("files") == staff_site.list_names("pages") == []
+
+
+@pytest.mark.system
+def test_a_departure_ends_the_whole_history_and_a_return_brings_new_keys(staff_site):
+    person = staff_site.supply()
+    staff_site.clock.advance(days=65)
+    _succeed(staff_site)
+    staff_site.take(person)
+    person.left = staff_site.clock.now().date()
+
+    _succeed(staff_site)
+    assert not staff_site.simulation.state.revoked
+
+    staff_site.clock.advance(days=1)
+    _succeed(staff_site, _CAREFULLY)
+    assert len(staff_site.simulation.state.revoked) == 4
+    assert not staff_site.list_names("certificates")
+
+    person.left = None
+    _succeed(staff_site, _CAREFULLY)
+    (parcel,) = staff_site.take(person)
+    assert not any(map(staff_site.is_revoked, staff_site.list_keys(parcel)))
+
+
+@pytest.mark.system
+def test_a_vanished_row_is_named_and_nothing_is_revoked(staff_site):
+    person = staff_site.supply()
+    person.is_listed = False
+    staff_site.staff.hire()
+
+    outcome = _succeed(staff_site)
+
+    assert person.id in outcome.screen
+    assert not staff_site.simulation.state.revoked
+
+
+@pytest.mark.system
+def test_a_resend_revokes_only_the_former_signing_certificate(staff_site):
+    person = staff_site.supply()
+
+    _succeed(staff_site, _CAREFULLY, **staff_site.order(person, "resend"))
+
+    old, _new = staff_site.list_parcels(person)
+    assert list(map(staff_site.is_revoked, staff_site.list_keys(old))) == [False, True]
+    assert not staff_site.simulation.state.vault.has("requests/")
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(("kind", "is_lost"), [("new_device", False), ("lost_device", True)])
+def test_a_device_gets_new_keys_at_once_and_the_old_ones_after_a_quorum(staff_site, kind, is_lost):
+    person = staff_site.supply()
+    decrypting, signing = staff_site.list_keys(*staff_site.list_parcels(person))
+    order = staff_site.order(person, kind)
+
+    _succeed(staff_site, _CAREFULLY, **order)
+    (new,) = staff_site.take(person)
+    assert not new.is_history
+    assert staff_site.is_revoked(signing)
+    assert staff_site.is_revoked(decrypting) == _is_banned(staff_site, decrypting) == is_lost
+
+    staff_site.approve()
+    _succeed(staff_site, _CAREFULLY, **order)
+    (old,) = staff_site.take(person)
+    assert decrypting in staff_site.list_keys(old)
+    assert not any(key.signs for key in staff_site.list_keys(old))
+
+    staff_site.clock.advance(days=10)
+    _succeed(staff_site, **order)
+    assert not staff_site.take(person)
+
+
+@pytest.mark.system
+def test_an_address_that_passes_on_takes_no_key_with_it(staff_site):
+    first = staff_site.supply()
+    address = first.addresses[0]
+    first.left = _yesterday(staff_site)
+    _succeed(staff_site)
+    second = staff_site.staff.hire(address)
+    _succeed(staff_site)
+    staff_site.take(second)
+    order = staff_site.order(second, "new_device")
+
+    _succeed(staff_site, **order)
+    staff_site.approve()
+    _succeed(staff_site, **order)
+
+    (foreign,) = staff_site.list_parcels(first)
+    assert staff_site.list_parcels(second)[-1].is_history
+    assert all(foreign.keys.keys().isdisjoint(parcel.keys) for parcel in staff_site.list_parcels(second))
+
+
+@pytest.mark.system
+def test_a_rebuilt_station_issues_nothing_twice(staff_site):
+    person = staff_site.supply()
+    staff_site.staff.station.install()
+
+    _succeed(staff_site)
+
+    assert len(staff_site.list_parcels(person)) == 1
+    assert len(staff_site.list_names("certificates")) == 2
+
+
+@pytest.mark.system
+def test_a_ban_withdraws_the_waiting_file_and_brings_another(staff_site):
+    person = staff_site.staff.hire()
+    _succeed(staff_site)
+    (banned,) = staff_site.list_parcels(person)
+    variables = {"keyops_compromised_keys": [staff_site.list_keys(banned)[0].key_id], "keyops_reason": "stolen"}
+    assert staff_site.simulation.run(Run("compromise", variables)).succeeded
+
+    _succeed(staff_site, _CAREFULLY)
+
+    (new,) = staff_site.take(person)
+    assert new is not banned
+    assert len(new.keys) == 2
+
+
+def _deliver_with_kill(number):
+    """Kill a first delivery, take whatever it has released, and finish it. Return False if the kill comes too late."""
+    with history.create_directory() as directory, runner.start(directory, Clock(), playbooks.play, print) as simulation:
+        site = StaffSite(simulation)
+        person = site.staff.hire()
+        if not site.run(Manner(Fault("kill", number))).was_killed:
+            return False
+        site.take(person)
+
+        _succeed(site)
+
+        (parcel,) = site.list_parcels(person)
+        assert len(parcel.keys) == 2
+        return True
+
+
+@pytest.mark.full
+def test_a_delivery_that_is_killed_at_any_point_ends_in_one_file():
+    last = next(number for number in itertools.count(1) if not _deliver_with_kill(number))
+
+    assert last > 20
