@@ -53,7 +53,7 @@ def test_certificates_are_published_once_the_file_is_taken(staff_site):
 
     outcome = _succeed(staff_site, _CAREFULLY)
 
-    assert '"warnings": ["' not in outcome.output
+    assert "missing" not in outcome.screen
     assert len(staff_site.list_names("certificates")) == 2
     assert len(staff_site.list_parcels(person)) == 1
 
