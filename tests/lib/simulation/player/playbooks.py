@@ -135,6 +135,9 @@ class _Player:
         self._play_hosts: list[str] = []
         self._batch: list[str] = []
         self._play_variables: dict = {}
+        #: The defaults and variables of the roles that the play has included with ``public``.
+        self._public_defaults: dict = {}
+        self._public_variables: dict = {}
 
     def _read_inventory(self, host: str) -> dict:
         variables = {
@@ -178,6 +181,8 @@ class _Player:
         if self.run.limit:
             hosts = [host for host in hosts if host in self.run.limit.split(",")]
         self._play_hosts = hosts
+        self._public_defaults = {}
+        self._public_variables = {}
         scope = _Scope(directory, variables={**variables, "ansible_play_name": entry["name"]})
         size = int(known.evaluate(entry.get("serial", 0))) or len(hosts) or 1
         for start in range(0, len(hosts), size):
@@ -194,8 +199,10 @@ class _Player:
         active = [name for name in self._play_hosts if name not in self._failures]
         return Variables(
             {
+                **self._public_defaults,
                 **scope.defaults,
                 **self.inventory[host],
+                **self._public_variables,
                 **scope.variables,
                 **self.facts[host],
                 **scope.parameters,
@@ -261,6 +268,9 @@ class _Player:
                 inner = replace(scope, parameters=parameters, conditions=())
             if action.endswith("role"):
                 inner = inner.enter_role(target["name"])
+                if target.get("public"):
+                    self._public_defaults.update(_load(inner.directory.parent / "defaults/main.yml"))
+                    self._public_variables.update(_load(inner.directory.parent / "vars/main.yml"))
                 target = target.get("tasks_from", "main.yml")
             path = inner.directory / target
             including = [host for host in including if host not in failed]
