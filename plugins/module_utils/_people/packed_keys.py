@@ -135,7 +135,7 @@ def _check(item: PackedKey, key: PrivateKey, evidence: Evidence, is_history: boo
         issuers = key_certificates.find_chain(certificate, candidates)
         chain += issuers
         if not issuers and not _is_self_issued(certificate):
-            warnings.append(f"the file lacks the certificate of a CA that has certified key {key_id[:16]}")
+            warnings.append(f"the file lacks the certificate of the CA that has certified its {usage} key")
     return CheckedKey(key, usage, certificates, tuple(chain), tuple(dict.fromkeys(warnings)))
 
 

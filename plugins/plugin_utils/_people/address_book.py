@@ -12,7 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import unexpired_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, DeliveredKey, Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 
@@ -54,7 +54,10 @@ def _list_usable(run: PeopleRun, person: Person, addressees: Mapping[str, str]) 
         return
     people = run.observed.people
     ending = {revocation.key_id for revocation in person.revocations}
+    never_arrived = bool(person.orders) and person.orders[-1].kind is Cause.RESEND
     for delivery, key in person.find_taken().values():
+        if never_arrived and delivery.number < person.current_from:
+            continue
         is_ended = key.key_id in ending or key.key_id in people.banned or key.key_id in people.revoked
         has_own_addresses = all(addressees.get(address, person.id) == person.id for address in delivery.addresses)
         if has_own_addresses and not is_ended:

@@ -184,9 +184,7 @@ def read_results(run: PeopleRun, results: Sequence[Mapping[str, Any]]) -> None:
             run.record_problem(person_id, {"class": last.get("error_class", "HostError"), "message": last["msg"]})
         elif is_waiting or last is request:
             code = spoken_code.format_code(request["request_id"])
-            lines = [
-                f"The agents must approve the keys of {request['key_owner']} for {person_id}. Tell them the code {code}"
-            ]
+            lines = [f"For {person_id}, tell the agents the key owner {request['key_owner']} and the code {code}"]
             lines.append(f"Request ID: {request['request_id']}")
             lines += request.get("letter_lines", [])
             if is_waiting:

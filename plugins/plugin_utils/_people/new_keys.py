@@ -28,7 +28,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    delivered_certificates,
+    observed_certificates,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, owner_notes
@@ -123,7 +126,8 @@ def provision(
             complete.append(job)
 
     installed = outcome.certified.installed if outcome.certified else {}
-    parcels = [_build_parcel(run, job, key_ids, installed) for job in complete]
+    known = delivered_certificates.find(host.vault, list(key_ids.values())) if complete else {}
+    parcels = [_build_parcel(run, job, key_ids, installed, known) for job in complete]
     return _select_own_keys(run, [parcel for parcel in parcels if parcel])
 
 
@@ -180,8 +184,18 @@ def _add_waiting(run: PeopleRun, job: Job, waiting: Mapping[Any, WaitingRow], cs
             csrs.entries.append(run.settings.entries[entry].position)
 
 
-def _build_parcel(run: PeopleRun, job: Job, key_ids: Mapping[str, str], installed: Mapping[str, str]) -> Parcel | None:
-    """Return the content of a delivery's file, or record a problem if a key lacks its certificate."""
+def _build_parcel(
+    run: PeopleRun, job: Job, key_ids: Mapping[str, str], installed: Mapping[str, str], known: Mapping[str, list[str]]
+) -> Parcel | None:
+    """Return the content of a delivery's file, or record a problem if a key lacks its certificate.
+
+    Args:
+        installed: By location, each key's certificate as PEM.
+        known: By key ID, the certificates that the vault has. Only those of decryption keys come with their CAs'.
+    """
+    more: list[str] = []
+    for item in job.items.values():
+        more += known.get(key_ids.get(item["key"], ""), [])
     delivered = []
     packed = []
     for entry, item in job.items.items():
@@ -196,7 +210,7 @@ def _build_parcel(run: PeopleRun, job: Job, key_ids: Mapping[str, str], installe
         delivered.append(archived_keys.describe_key(certificate, entry, usage))
         packed.append(
             PackedKey(
-                key=item["key"], key_id=key_id, usage=usage, certificate=item["certificate"], more_certificates=[]
+                key=item["key"], key_id=key_id, usage=usage, certificate=item["certificate"], more_certificates=more
             )
         )
     return Parcel(job.person.normalized_id, replace(job.delivery, keys=tuple(delivered)), packed)

@@ -17,6 +17,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
@@ -25,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import fi
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import people_evidence
 
+_MAX_NAMED_PEOPLE = 10
 _ROW_FIELDS = {"token": str, "digest": str, "error": object, "warnings": list}
 
 
@@ -66,10 +68,12 @@ def write(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Written]:
         canonical.check_fields(rows, {parcel.delivery.token: dict for parcel in parcels}, "the files")
 
     written = []
+    people_by_warning: dict[str, list[str]] = {}
     for parcel in parcels:
         row = rows[parcel.delivery.token]
         person = run.people[parcel.person_id]
-        run.warnings += [f"{person.id}: {warning}" for warning in row["warnings"]]
+        for warning in row["warnings"]:
+            people_by_warning.setdefault(warning, []).append(person.id)
         if row["error"]:
             run.record_problem(person.id, row["error"])
             continue
@@ -79,6 +83,8 @@ def write(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Written]:
             Written(parcel.person_id, delivery, protocol.Work(keys=keys, digest=row["digest"], is_released=False))
         )
 
+    for warning, person_ids in people_by_warning.items():
+        run.warnings.append(f"{join_first(person_ids, _MAX_NAMED_PEOPLE)}: {warning}")
     _log_exports(run, written)  # 2
     run.save(run.people[item.person_id].with_delivery(item.delivery) for item in written)
     return written

@@ -156,6 +156,7 @@ def _plan_person(before: Person, row: Row | None, wanted: Wanted, observed: Obse
         if repeated:
             warnings += _warn_of_other_reason(person, repeated.reason, kind, wanted)
         elif is_served or kind is Cause.LOST_DEVICE:
+            warnings += _warn_of_unreadable_mail(before, kind)
             person = orders.apply(person, kind, wanted.reason, observed, is_served=not has_left)
         else:
             cause = "has left" if has_left else "has no valid row"
@@ -208,6 +209,17 @@ def _warn_of_lost_files(before: Person, after: Person, observed: Observed) -> li
                 f"person in {orders.get_variable(kind)}"
             ]
     return []
+
+
+def _warn_of_unreadable_mail(person: Person, kind: Cause) -> list[str]:
+    """Return a warning if a key that never arrived has been in the address book."""
+    published = [key for _delivery, key in person.find_taken().values() if not key.signs]
+    if kind is not Cause.RESEND or not published:
+        return []
+    return [
+        f"{person.id}: if mail was encrypted to a key that never arrived, they get that key with "
+        f"{orders.get_variable(Cause.NEW_DEVICE)}"
+    ]
 
 
 def _warn_of_other_reason(person: Person, earlier_reason: str, kind: Cause, wanted: Wanted) -> list[str]:
