@@ -1,0 +1,413 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The pure plan of the playbook people. A ``Company`` carries each plan out as a successful run would."""
+
+from __future__ import annotations
+
+import datetime
+import itertools
+from dataclasses import replace
+
+import pytest
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    CESSATION,
+    KEY_COMPROMISE,
+    Cause,
+    DeliveredKey,
+    Stage,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names, orders, plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Mistake, Row, StaffList
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+
+ANNA = Row("007", "Anna", ("anna@example.com",))
+BEN = Row("8", "Ben", ("ben@example.com",))
+USAGES = {"mail": "key_agreement", "sign": "signature"}
+PAST = datetime.date(2029, 12, 31)
+
+
+class Company:
+    """A list, a vault and a station."""
+
+    def __init__(self, *rows):
+        self.rows = list(rows)
+        self.mistakes = []
+        self.now = datetime.datetime(2030, 1, 1, tzinfo=datetime.timezone.utc)
+        self.skew = datetime.timedelta()
+        self.entries = dict.fromkeys(USAGES, "fingerprint")
+        self.people = People({})
+        self.work = {}
+        self.waiting = set()
+        self.observed = {}
+        self._key_ids = (f"{number:064x}" for number in itertools.count(1))
+
+    def plan(self, order=None, reason="ticket 1", departures=None):
+        self.now += datetime.timedelta(minutes=1)
+        staff = StaffList(self.rows, self.mistakes, [])
+        wanted = Wanted(staff, self.entries, datetime.timedelta(days=30), order or {}, reason, departures)
+        station = {"time": times.format_time(self.now + self.skew), "work": self.work, "waiting": list(self.waiting)}
+        return plans.plan(wanted, Observed(self.now, "station", station, self.people, ["station"], **self.observed))
+
+    def store(self, plan):
+        by_id = {**self.people.by_id, **{name: planned.after for name, planned in plan.people.items()}}
+        departed = frozenset(name for name, person in by_id.items() if person.left)
+        self.people = replace(self.people, by_id=by_id, departed=departed)
+
+    def run(self, *arguments, stage=Stage.READY, **options):
+        """Store a plan, and take its deliveries of new keys to a stage."""
+        plan = self.plan(*arguments, **options)
+        self.store(plan)
+        for name, person in self.people.by_id.items():
+            for delivery in person.deliveries:
+                if delivery.is_in_progress and not delivery.is_history:
+                    self.people.by_id[name] = person.with_delivery(self._advance(delivery, stage))
+        return plan
+
+    def _advance(self, delivery, stage):
+        digest = "" if stage is Stage.STARTED else "digest"
+        self.work[delivery.token] = {"keys": {}, "digest": digest, "is_released": stage is Stage.READY}
+        if stage is Stage.STARTED:
+            return delivery
+        keys = tuple(self.build_key(entry) for entry in delivery.entries)
+        file, page = f"{delivery.token}.p12", f"{delivery.token}.txt"
+        if stage is Stage.READY:
+            self.waiting |= {file, page}
+        return replace(delivery, stage=stage, keys=keys, digest=digest, file=file, page=page, waiting=(file, page))
+
+    def build_key(self, entry):
+        start, end = map(times.format_time, (self.now, self.now + datetime.timedelta(days=365)))
+        return DeliveredKey(next(self._key_ids), entry, USAGES[entry], digest="d", not_before=start, not_after=end)
+
+    def settle(self):
+        """Deliver, have everything taken, and let a run notice that."""
+        self.run()
+        self.waiting.clear()
+        self.run()
+        self.work.clear()
+        return self
+
+    def get_key_id(self, entry, person_id="007"):
+        return self.people.by_id[person_id].find_current()[entry][1].key_id
+
+
+@pytest.fixture
+def company():
+    return Company(ANNA, BEN).settle()
+
+
+def list_started(plan):
+    """Return the cause and the entries of each new delivery, by person."""
+    started = {}
+    for name, planned in plan.people.items():
+        for delivery in planned.after.deliveries:
+            if delivery.number >= planned.before.next_number:
+                started.setdefault(name, []).append((delivery.cause, delivery.entries))
+    return started
+
+
+def list_revocations(plan, person_id="007"):
+    return {(revocation.key_id, revocation.reason) for revocation in plan.people[person_id].after.revocations}
+
+
+def is_idle(plan):
+    return all(planned.before == planned.after for planned in plan.people.values()) and not plan.mistakes
+
+
+BOTH = ("mail", "sign")
+
+
+def test_joiner_gets_one_delivery_with_all_keys():
+    assert list_started(Company(ANNA).plan()) == {"007": [(Cause.JOINED, BOTH)]}
+
+
+def test_nothing_changes_once_everyone_has_keys(company):
+    assert is_idle(company.plan())
+
+
+def test_a_file_that_waits_is_not_issued_again():
+    company = Company(ANNA)
+    company.run()
+    assert is_idle(company.plan())
+
+
+@pytest.mark.parametrize(("days", "expected"), [(334, {}), (336, {"007": [(Cause.DUE, BOTH)]})])
+def test_due_certificates_get_new_keys(days, expected):
+    company = Company(ANNA).settle()
+    company.now += datetime.timedelta(days=days)
+    assert list_started(company.plan()) == expected
+
+
+@pytest.mark.parametrize("change", [{"name": "Anna Wed"}, {"addresses": ("wed@example.com",)}])
+def test_new_name_or_address_gets_new_keys_and_revokes_nothing(company, change):
+    company.rows[0] = replace(ANNA, **change)
+    plan = company.plan()
+    assert list_started(plan) == {"007": [(Cause.CHANGED, BOTH)]}
+    assert not list_revocations(plan)
+
+
+def test_new_entry_gets_only_its_own_key():
+    company = Company(ANNA)
+    del company.entries["sign"]
+    company.settle().entries["sign"] = "fingerprint"
+    assert list_started(company.plan()) == {"007": [(Cause.MISSING, ("sign",))]}
+
+
+def test_vanished_row_is_named_and_changes_nothing(company):
+    del company.rows[0]
+    plan = company.plan()
+    assert plan.vanished == ["007"]
+    assert is_idle(plan)
+
+
+def test_row_with_a_mistake_has_not_vanished_and_holds_back_nobody(company):
+    company.rows = [replace(BEN, name="Benjamin")]
+    company.mistakes = [Mistake("007", "line 2: the date is ambiguous")]
+    plan = company.plan()
+    assert (plan.vanished, list(plan.mistakes), list(list_started(plan))) == ([], ["007"], ["8"])
+
+
+@pytest.mark.parametrize(("left", "has_left"), [(PAST, True), (datetime.date(2030, 1, 1), False)])
+def test_departure_counts_from_the_day_after_its_date(company, left, has_left):
+    company.rows[0] = replace(ANNA, left=left)
+    assert bool(company.plan().people["007"].after.left) == has_left
+
+
+def test_departure_withdraws_a_waiting_file_and_a_return_brings_new_keys():
+    company = Company(ANNA)
+    company.run()
+    company.rows[0] = replace(ANNA, left=PAST)
+    (delivery,) = company.run().people["007"].after.deliveries
+    assert delivery.is_withdrawn
+    company.rows[0] = ANNA
+    assert list_started(company.plan()) == {"007": [(Cause.RETURNED, BOTH)]}
+
+
+def test_list_does_not_end_a_departure_that_compromise_has_recorded(company):
+    company.people = replace(company.people, departed=frozenset({"007"}))
+    company.now += datetime.timedelta(days=360)
+    plan = company.plan()
+    assert list(list_started(plan)) == ["8"]
+    assert "compromise has recorded their departure" in plan.people["007"].warnings[0]
+
+
+@pytest.mark.parametrize(
+    ("size", "leaving", "confirmed", "recorded"),
+    [(20, 10, None, 10), (20, 11, None, 0), (20, 11, 12, 0), (20, 11, 11, 11), (110, 11, None, 11), (109, 11, None, 0)],
+)
+def test_many_departures_need_their_number_as_confirmation(size, leaving, confirmed, recorded):
+    company = Company(*(Row(f"p{number}", "Name", (f"p{number}@example.com",)) for number in range(size)))
+    company.run()
+    company.rows[:leaving] = [replace(row, left=PAST) for row in company.rows[:leaving]]
+    plan = company.plan(departures=confirmed)
+    assert sum(bool(planned.after.left) for planned in plan.people.values()) == recorded
+    assert len(plan.mistakes) == leaving - recorded
+
+
+def test_former_staff_without_keys_need_no_confirmation():
+    plan = Company(*(Row(f"p{number}", "Name", (), PAST) for number in range(20))).plan()
+    assert not plan.mistakes and not list_started(plan)
+
+
+def test_clocks_that_disagree_apply_no_row_but_still_ban(company):
+    company.rows[1] = replace(BEN, left=PAST)
+    company.skew = datetime.timedelta(hours=2)
+    plan = company.plan({"007": Cause.LOST_DEVICE})
+    assert "Correct the clock" in plan.mistakes["everyone"]
+    assert not plan.people["8"].after.left
+    assert (company.get_key_id("mail"), KEY_COMPROMISE) in list_revocations(plan)
+
+
+def test_id_that_has_lost_its_leading_zeros_is_refused(company):
+    company.rows[0] = replace(ANNA, id="7")
+    plan = company.plan()
+    assert "leading zeros" in plan.mistakes["7"]
+    assert not list_started(plan)
+
+
+def test_address_of_a_leaver_passes_on_without_a_key(company):
+    company.rows = [replace(ANNA, left=PAST), BEN, replace(ANNA, id="9")]
+    plan = company.plan()
+    assert list_started(plan) == {"9": [(Cause.JOINED, BOTH)]}
+    assert not plan.people["9"].after.list_delivered_key_ids()
+
+
+@pytest.mark.parametrize("owner", ["8", "ben@example.com", "station"])
+def test_former_owner_cannot_be_another_person_or_a_host(company, owner):
+    company.rows[0] = replace(ANNA, former_owners=(owner,))
+    plan = company.plan()
+    assert list(plan.mistakes) == ["007"]
+    assert not plan.people["007"].after.former_owners
+
+
+def test_former_owner_stays_with_the_person_who_had_it_first(company):
+    company.rows[0] = replace(ANNA, former_owners=("import",))
+    company.run()
+    company.rows[1] = replace(BEN, former_owners=("import",))
+    assert list(company.plan().mistakes) == ["8"]
+
+
+def test_rehired_person_can_name_their_former_id(company):
+    company.rows = [replace(ANNA, left=PAST), BEN, replace(ANNA, id="9", former_owners=("007", "anna@example.com"))]
+    assert not company.plan().mistakes
+
+
+def test_valid_existing_key_counts_as_current_for_its_entry():
+    company = Company(ANNA)
+    company.observed["adoptable"] = {"007": [company.build_key("mail")]}
+    assert list_started(company.plan()) == {"007": [(Cause.ADOPTED, ("mail",)), (Cause.JOINED, ("sign",))]}
+
+
+@pytest.mark.parametrize(("kind", "history"), [(Cause.RESEND, []), (Cause.NEW_DEVICE, [(Cause.HISTORY, ())])])
+def test_order_brings_new_keys_and_revokes_only_signing_certificates(company, kind, history):
+    plan = company.plan({"007": kind})
+    assert list_started(plan) == {"007": [*history, (kind, BOTH)]}
+    assert list_revocations(plan) == {(company.get_key_id("sign"), CESSATION)}
+
+
+def test_lost_device_ends_every_key_that_was_ever_delivered(company):
+    key_ids = set()
+    for _year in range(4):
+        key_ids |= set(map(company.get_key_id, BOTH))
+        company.now += datetime.timedelta(days=366)
+        company.settle()
+    key_ids |= set(map(company.get_key_id, BOTH))
+
+    assert len(company.people.by_id["007"].deliveries) <= 2
+    assert list_revocations(company.plan({"007": Cause.LOST_DEVICE})) == {(key, KEY_COMPROMISE) for key in key_ids}
+
+
+@pytest.mark.parametrize("kind", [Cause.RESEND, Cause.NEW_DEVICE, Cause.LOST_DEVICE])
+def test_repeated_order_starts_nothing(company, kind):
+    company.run({"007": kind})
+    company.now += datetime.timedelta(days=30)
+    assert is_idle(company.plan({"007": kind}))
+
+
+@pytest.mark.parametrize(("days", "is_new"), [(6, False), (8, True)])
+def test_another_reason_continues_a_recent_unfinished_order(company, days, is_new):
+    company.run({"007": Cause.LOST_DEVICE})
+    company.now += datetime.timedelta(days=days)
+    plan = company.plan({"007": Cause.LOST_DEVICE}, "ticket  1")
+    assert bool(list_started(plan)) == is_new
+    assert any("keyops_compromised_keys=" in warning for warning in plan.people["007"].warnings) != is_new
+
+
+def test_leaver_can_only_report_a_lost_device(company):
+    company.rows[0] = replace(ANNA, left=PAST)
+    company.run()
+    assert "has left" in company.plan({"007": Cause.NEW_DEVICE}).people["007"].problem
+    plan = company.plan({"007": Cause.LOST_DEVICE})
+    assert list_revocations(plan) and not list_started(plan)
+
+
+def test_orders_name_people_by_id_or_address(company):
+    names = {Cause.RESEND: ["Anna@Example.com"], Cause.LOST_DEVICE: ["8"]}
+    resolved = orders.resolve(names, StaffList(company.rows, [], []), company.people)
+    assert resolved == {"007": Cause.RESEND, "8": Cause.LOST_DEVICE}
+
+
+@pytest.mark.parametrize(
+    ("names", "message"),
+    [
+        ({Cause.LOST_DEVICE: ["7"]}, "no person has the id or the address '7'"),
+        ({Cause.RESEND: ["8"], Cause.NEW_DEVICE: ["ben@example.com"]}, "name each person once"),
+    ],
+)
+def test_doubtful_name_is_refused(company, names, message):
+    with pytest.raises(OptionError, match=message):
+        orders.resolve(names, StaffList(company.rows, [], []), company.people)
+
+
+def test_ban_withdraws_a_waiting_file_and_replaces_all_its_keys():
+    company = Company(ANNA)
+    company.run()
+    company.people = replace(company.people, banned=frozenset({company.get_key_id("sign")}))
+    plan = company.plan()
+    assert plan.people["007"].after.deliveries[0].is_withdrawn
+    assert list_started(plan) == {"007": [(Cause.JOINED, BOTH)]}
+
+
+def test_rebuilt_station_issues_nothing_twice_and_names_the_file():
+    company = Company(ANNA)
+    company.run()
+    company.work.clear()
+    company.waiting.clear()
+    plan = company.plan()
+    assert not list_started(plan)
+    assert "keyops_people_resend" in plan.people["007"].warnings[0]
+
+
+def test_keys_of_a_lost_unreleased_file_are_revoked_and_never_written_again():
+    company = Company(ANNA)
+    company.run(stage=Stage.WRITTEN)
+    company.work.clear()
+    plan = company.plan()
+    assert list_started(plan) == {"007": [(Cause.JOINED, BOTH)]}
+    assert list_revocations(plan) == {(company.get_key_id(entry), CESSATION) for entry in BOTH}
+
+
+def test_keys_that_were_started_for_another_address_are_discarded():
+    company = Company(ANNA)
+    company.run(stage=Stage.STARTED)
+    (work,) = company.work.values()
+    work["keys"]["mail.key"] = "a" * 64
+    company.rows[0] = replace(ANNA, addresses=("corrected@example.com",))
+    plan = company.plan()
+    assert plan.people["007"].after.unused_key_ids == ("a" * 64,)
+    assert list_revocations(plan) == {("a" * 64, CESSATION)}
+    assert list_started(plan) == {"007": [(Cause.JOINED, BOTH)]}
+
+
+def test_people_and_files_of_another_station_are_left_to_it():
+    company = Company(ANNA)
+    company.run()
+    anna = company.people.by_id["007"]
+    company.people.by_id["007"] = replace(anna, station="other").with_delivery(
+        replace(anna.deliveries[0], station="other")
+    )
+    company.rows.clear()
+    company.waiting.clear()
+    company.observed["other_stations"] = {"other"}
+    plan = company.plan()
+    assert not plan.people and not plan.vanished
+
+
+def test_file_names_are_safe_and_distinct(company):
+    anna = company.people.by_id["007"]
+    names = {
+        file_names.name_certificate(replace(anna, id=text), "mail") for text in ("../a", "--a", "a", "ä", "ö", "a_")
+    }
+    assert len(names) == 6
+    assert all(name[0].isalnum() and name.isascii() and "/" not in name for name in names)
+
+
+@pytest.fixture
+def vault(tmp_path):
+    opened = open_vault({"backend": "sqlite", "path": str(tmp_path / "vault.db")}, False, True, False)
+    yield opened
+    opened.close()
+
+
+def test_stored_state_is_read_back_and_only_one_run_changes_it(company, vault):
+    company.run({"007": Cause.LOST_DEVICE})
+    anna = company.people.by_id["007"]
+    person_notes.add(vault, [anna])
+    assert person_notes.read_all(vault) == ({"007": anna}, [])
+    with pytest.raises(StateError, match="another run"):
+        person_notes.add(vault, [replace(anna, name="Other")])
+
+
+def test_damaged_note_is_named_and_the_earlier_state_applies(company, vault):
+    (anna,) = person_notes.add(vault, [company.people.by_id["007"]])
+    damaged = paths.person(notes.hash_host("007"), 2)
+    vault.create({damaged: b"{}"})
+    people, skipped = person_notes.read_all(vault)
+    assert (people["007"], people["007"].revision, skipped) == (anna, 2, [damaged])
