@@ -17,6 +17,7 @@ description:
     the log's head. The runner of the role C(schedule) converts it to metrics.
   - It also names the hosts and keys that failed, including lost keys, and has each key's outcome and its certificate's
     expiry time after a rotation. Of a failing audit, it has the lost keys among the 100 most severe findings.
+  - For the playbook C(people), it has the numbers of people who are listed, have a change or have a problem.
   - Only numbers, key references and one digest are read from the results of M(keyops.lifecycle.key_archive),
     M(keyops.lifecycle.disk_keys), M(keyops.lifecycle.provisioned_keys), M(keyops.lifecycle.private_key),
     M(keyops.lifecycle.rotated_keys), M(keyops.lifecycle.fleet_audit) and M(keyops.lifecycle.lifecycle_log_info).
@@ -96,7 +97,8 @@ class CallbackModule(CallbackBase):
         check_mode = bool(task.check_mode)
         has_counts = self._statistics.take(action, outcome, task.args or {}, check_mode)
         has_keys = self._statistics.take_keys(get_callback_host(result), action, outcome, check_mode)
-        if has_counts or has_keys:
+        has_people = self._statistics.take_people(get_callback_host(result), action, outcome)
+        if has_counts or has_keys or has_people:
             self._write_statistics()
 
     def _write_statistics(self) -> None:

@@ -42,6 +42,8 @@ class Totals(TypedDict):
     listed: int
     with_keys: int
     left: int
+    #: Those to whom anything has happened in this run.
+    changed: int
     failed: int
     files: int
     pages: int

@@ -34,6 +34,9 @@ DISKS = "keyops.lifecycle.disk_keys"
 GENERATE = "keyops.lifecycle.private_key"
 AUDIT = "keyops.lifecycle.fleet_audit"
 LOG = "keyops.lifecycle.lifecycle_log_info"
+PEOPLE = "keyops.lifecycle._people_keys"
+#: The totals of a station that are counted.
+_PEOPLE_COUNTS = ("listed", "changed", "failed")
 #: The audit's finding for a lost key. Its ID is stable.
 _LOST_KEY_FINDING = "KL031"
 
@@ -52,6 +55,8 @@ class Statistics:
         rotation: By host and key reference, what a rotation has done.
         failed_hosts: The hosts that have failed or were unreachable.
         failed_keys: By host, the references of the keys that have failed or are lost.
+        people: By station, the numbers of people who are listed, for whom something has changed, and who have a
+            problem.
     """
 
     keys: dict[str, int] | None = None
@@ -60,6 +65,7 @@ class Statistics:
     rotation: dict[str, dict[str, RotatedKey]] = field(default_factory=dict)
     failed_hosts: list[str] = field(default_factory=list)
     failed_keys: dict[str, list[str]] = field(default_factory=dict)
+    people: dict[str, dict[str, int]] = field(default_factory=dict)
 
     def take_failure(self, host: str) -> None:
         """Record that a task has failed on a host, in case the run is killed before ``finish``."""
@@ -86,6 +92,14 @@ class Statistics:
             # The roles clear ``failed`` for a lost key, and fail the host in a later task.
             elif task_result.get("failed") or task_result.get("error_class") == KeyLost.__name__:
                 self._update_failed_keys(host, _list_failed_keys(action, task_result))
+        return True
+
+    def take_people(self, host: str, action: str, result: Mapping[str, Any]) -> bool:
+        """Record a station's totals, and return whether the result has any. They include the run's earlier tasks."""
+        totals = result.get("totals")
+        if action != PEOPLE or not isinstance(totals, Mapping):
+            return False
+        self.people[host] = {name: totals[name] for name in _PEOPLE_COUNTS if isinstance(totals.get(name), int)}
         return True
 
     def _record_audit(self, result: Mapping[str, Any]) -> None:

@@ -47,10 +47,18 @@ def count(run: PeopleRun) -> protocol.Totals:
         listed=len(staff.rows) + len({mistake.person_id or mistake for mistake in staff.mistakes}),
         with_keys=sum(_has_keys(run, person) for person in served),
         left=sum(1 for planned in run.plan.people.values() if planned.row and not planned.is_served),
+        changed=_count_changed(run),
         failed=len(run.progress["problems"]),
         files=sum(delivery.file in delivery.waiting for delivery in ready),
         pages=sum(delivery.page in delivery.waiting for delivery in ready),
     )
+
+
+def _count_changed(run: PeopleRun) -> int:
+    subjects: set[str] = set()
+    for event_subjects in run.progress["events"].values():
+        subjects.update(event_subjects)
+    return sum(person.id in subjects for person in run.people.values())
 
 
 def _has_keys(run: PeopleRun, person: Person) -> bool:

@@ -31,8 +31,8 @@ argument_specs:
             default: present
           playbook:
             description:
-              - The playbook, such as V(keyops.lifecycle.archive) or V(keyops.lifecycle.verify_log), or the path of
-                one of yours.
+              - The playbook, such as V(keyops.lifecycle.archive), V(keyops.lifecycle.people) or V(keyops.lifecycle.verify_log), or
+                the path of one of yours.
             type: str
             default: keyops.lifecycle.archive
           inventory:

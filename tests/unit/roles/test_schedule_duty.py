@@ -22,6 +22,7 @@ RUNNER = Path(__file__).parents[3] / "roles/schedule/files/keyops_job"
     ("playbook", "variables", "duty"),
     [
         ("keyops.lifecycle.rotate", {}, "archiver"),
+        ("keyops.lifecycle.people", {}, "archiver"),
         ("keyops.lifecycle.audit", {}, "auditor"),
         ("/srv/own.yml", {"keyops_duty": "auditor"}, "auditor"),
     ],

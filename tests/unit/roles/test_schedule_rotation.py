@@ -50,6 +50,15 @@ def test_a_rotation_is_logged_and_exported(job: ScheduledJob) -> None:
     assert 'keyops_job_keys_rotated{name="job"} 2\n' in job.read("metrics/keyops_job.prom")
 
 
+def test_the_people_of_all_stations_are_logged_and_exported(job: ScheduledJob) -> None:
+    people = {"berlin": {"listed": 40, "changed": 2, "failed": 0}, "oslo": {"listed": 20, "changed": 1, "failed": 0}}
+    run(job, 0, people=people)
+    assert "people: listed 60, changed 3, failed 0; success" in job.read("log/job/job.log")
+    metrics = job.read("metrics/keyops_job.prom")
+    assert 'keyops_job_people_changed{name="job"} 3\n' in metrics
+    assert 'keyops_job_people_failed{name="job"} 0\n' in metrics
+
+
 def test_an_expiry_time_outlasts_failures_until_a_run_succeeds(job: ScheduledJob) -> None:
     keys = {name: key("unchanged", SOON) for name in ("/damaged", "/unserved", "/good", "/dropped")}
     first = run(job, 0, rotation={"web": keys, "down": {"/a": key("unchanged", SOON)}})

@@ -30,7 +30,7 @@ from typing import NoReturn, TextIO
 
 from job_check import check_job
 from job_files import Job, Problem, locked, open_log, overwrite_in_place, read_json, write_atomically, write_log_line
-from job_keys import count_keys, log_keys, update_expiry_times
+from job_keys import format_counts, log_keys, update_expiry_times
 from job_metric import format_expiry_metrics, format_metrics
 from job_run import CALLBACK, call_failure_hook, run_playbook
 from job_secret_id import check_remaining_lifetime, renew_secret_id
@@ -169,9 +169,8 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
             problem = metric_problem
 
     log_keys(statistics, log)
-    key_counts = count_keys(statistics)
-    counts = ", ".join(f"{name} {count}" for name, count in key_counts.items())
-    write_log_line(log, f"{job.name} finished after {duration} s, keys: {counts or 'none'}; {problem or 'success'}")
+    counts = format_counts(statistics)
+    write_log_line(log, f"{job.name} finished after {duration} s, {counts}; {problem or 'success'}")
     if problem:
         call_failure_hook(job, problem, statistics, log)
         raise problem

@@ -205,6 +205,7 @@ def has_valid_names(statistics: dict) -> bool:
         is_name_list(statistics.get("failed_hosts", []))
         and is_mapping_of(statistics.get("failed_keys", {}), is_name_list)
         and is_mapping_of(statistics.get("rotation", {}), lambda keys: is_mapping_of(keys, is_rotated_key))
+        and is_mapping_of(statistics.get("people", {}), lambda counts: is_mapping_of(counts, is_count))
     )
 
 

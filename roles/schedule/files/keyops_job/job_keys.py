@@ -59,6 +59,25 @@ def count_keys(statistics: dict) -> dict[str, int]:
     return counts
 
 
+def count_people(statistics: dict) -> dict[str, int]:
+    """Return the numbers of people by outcome, summed over the stations."""
+    counts: Counter[str] = Counter()
+    for station_counts in statistics.get("people", {}).values():
+        counts.update(station_counts)
+    return dict(counts)
+
+
+def format_counts(statistics: dict) -> str:
+    """Return the numbers of keys and of people, for the last line of a run's log."""
+    groups = {"keys": count_keys(statistics), "people": count_people(statistics)}
+    parts = []
+    for group, counts in groups.items():
+        if counts:
+            listing = ", ".join(f"{name} {count}" for name, count in counts.items())
+            parts.append(f"{group}: {listing}")
+    return "; ".join(parts) or "keys: none"
+
+
 def list_failed_hosts(statistics: dict) -> list[str]:
     """Return the names of the hosts that have failed, were unreachable or have a key that has failed."""
     hosts = {*statistics.get("failed_hosts", ()), *statistics.get("failed_keys", ())}

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from job_files import Job
-from job_keys import ExpiryTimes, count_keys, escape_name
+from job_keys import ExpiryTimes, count_keys, count_people, escape_name
 
 #: The name, type and help text of each metric.
 METRICS = (
@@ -27,6 +27,9 @@ METRICS = (
     ("keys_failed", "gauge", "Keys for which the last run failed, including lost keys."),
     ("keys_unchanged", "gauge", "Keys that the last rotation left as they were."),
     ("keys_due", "gauge", "Keys that the last run would have rotated or renewed without check mode."),
+    ("people_listed", "gauge", "People in the lists of the last run."),
+    ("people_changed", "gauge", "People whose keys, files or certificates the last run changed."),
+    ("people_failed", "gauge", "People for whom the last run failed."),
     ("hosts_failed", "gauge", "Hosts on which a task of the last run failed."),
     ("hosts_unreachable", "gauge", "Hosts that the last run did not reach."),
     ("log_valid", "gauge", "Whether the event log verified, 1 or 0."),
@@ -89,7 +92,11 @@ def collect_values(job: Job, state: dict, run_metrics: dict, statistics: dict) -
     values["last_success_timestamp_seconds"] = state.get("last_success", 0)
     values["skipped_runs_total"] = job.skipped_runs_file.stat().st_size if job.skipped_runs_file.exists() else 0
 
-    groups = {"keys": count_keys(statistics), "hosts": statistics.get("hosts") or {}}
+    groups = {
+        "keys": count_keys(statistics),
+        "people": count_people(statistics),
+        "hosts": statistics.get("hosts") or {},
+    }
     for group, counts in groups.items():
         for name, count in counts.items():
             values[f"{group}_{name}"] = int(count)

@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_stat
     AUDIT,
     GENERATE,
     LOG,
+    PEOPLE,
     PROVISION,
     ROTATE,
     Statistics,
@@ -160,3 +161,11 @@ def test_a_rescued_host_has_not_failed() -> None:
     assert statistics.failed_hosts == ["rescued"]
     statistics.finish({"rescued": 0, "web": 2}, {"down": 1})
     assert (statistics.failed_hosts, statistics.hosts) == (["down", "web"], {"failed": 1, "unreachable": 1})
+
+
+def test_the_last_totals_of_a_station_count() -> None:
+    statistics = Statistics()
+    assert statistics.take_people("station", PEOPLE, {"totals": {"listed": 3, "changed": 1, "failed": 0}})
+    assert statistics.take_people("station", PEOPLE, {"totals": {"listed": SECRET, "changed": 2, "failed": 1}})
+    assert not statistics.take_people("station", PEOPLE, {"failed": True, "msg": SECRET})
+    assert statistics.people == {"station": {"changed": 2, "failed": 1}}
