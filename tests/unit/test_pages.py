@@ -129,7 +129,7 @@ def test_every_module_role_and_playbook_has_its_row() -> None:
         (CHECKOUT / "docs" / "reference" / name).read_text() for name in ("modules.md", "playbooks.md")
     )
     kinds = [CHECKOUT / "plugins" / kind for kind in ("modules", "filter", "test", "lookup", "callback")]
-    names = [path.stem for path in FILES if path.parent in kinds and path.stem != "__init__"]
+    names = [path.stem for path in FILES if path.parent in kinds and not path.stem.startswith("_")]
     names += {path.relative_to(CHECKOUT).parts[1] for path in FILES if path.is_relative_to(CHECKOUT / "roles")}
     assert [name for name in names if f"`{name}`" not in modules] == []
     names = [path.stem for path in FILES if path.parent == CHECKOUT / "playbooks"]

@@ -259,7 +259,11 @@ CHECKERS = {
     },
     "AcceptedLoss": {("plugin_utils/_rotation/rotation_evidence.py", "collect")},
     "RecoverableArchive": {("plugin_utils/_removal/removal_check.py", "_judge_quorum")},
-    "VerifiedExport": {("plugin_utils/_removal/delivery_evidence.py", "_find_copies")},
+    "VerifiedExport": {
+        ("plugin_utils/_removal/delivery_evidence.py", "_find_copies"),
+        ("plugin_utils/_removal/people_evidence.py", "collect_delivered"),
+    },
+    "UndeliveredKey": {("plugin_utils/_removal/people_evidence.py", "collect_leftovers")},
     "VerifiedDuplicate": {("module_utils/_stores/tokens/destruction.py", "destroy_duplicate")},
     "ProvenSuccessor": {
         ("module_utils/_rotation/key_switch.py", "finish"),

@@ -131,6 +131,20 @@ class Bench:
         (source / "list.csv").write_text(f"file,password,owner\nold.p12,{PASSWORD},owner\n")
         return {"path": str(source), "list": "list.csv", "recovery_groups": self.firm.groups()}
 
+    def declare_people(self) -> dict:
+        """Return the options with which a task gives one person an encryption key."""
+        return {
+            "people": [{"id": "e1", "name": "Erika Berg", "email": "erika@example.com"}],
+            "keys": [{"purpose": "smime_encryption", "algorithm": "ec-p256"}],
+            "issuer": self.issuer,
+            "plaintext_pages": True,
+            "recovery_groups": self.firm.groups(),
+        }
+
+    def has_file_for_person(self) -> bool:
+        """Return whether a person's file is ready, so that its key files have been removed."""
+        return any(self.host.folder.glob("state/people/files/*.p12"))
+
     def declare_volume(self) -> dict:
         """Create a LUKS image, and return the options with which a task protects it."""
         luks_images.create(self.volume)
@@ -172,4 +186,5 @@ class _HostVariables(dict):
 
 def read_messages(result: dict) -> str:
     """Return what a task tells its user."""
-    return json.dumps([result.get(name) for name in ("msg", "warnings", "displayed", "problems", "lines", "results")])
+    names = ("msg", "warnings", "displayed", "problem", "problems", "lines", "results")
+    return json.dumps([result.get(name) for name in names])

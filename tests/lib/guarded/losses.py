@@ -163,10 +163,22 @@ def _write_off(bench: Bench) -> Attempt:
     return Attempt(options, lambda: b"write_off" in b"".join(bench.read_vault("events/").values()))
 
 
+def _remove_delivered_key(bench: Bench) -> Attempt:
+    bench.create_vault()
+    return Attempt(bench.declare_people(), bench.has_file_for_person)
+
+
+def _ban_lost_device(bench: Bench) -> Attempt:
+    options = bench.declare_people()
+    bench.succeed("_people_keys", **options)
+    return Attempt({**options, "lost_device": ["e1"], "reason": "stolen"}, bench.watch_vault("freezes/"))
+
+
 ROWS = {
     ("private_key", guards.DECRYPTION_KEY): _remove_key,
     ("provisioned_keys", guards.DECRYPTION_KEY): _remove_declared_key,
     ("rotated_keys", guards.DECRYPTION_KEY): _end_retention,
+    ("_people_keys", guards.DECRYPTION_KEY): _remove_delivered_key,
     ("disk_keys", guards.KEYSLOT): _replace_unrecoverable_disk_key,
     ("provisioned_keys", guards.KEYSLOT): _replace_unrecoverable_disk_key,
     ("rotated_keys", guards.KEYSLOT): _replace_disk_key,
@@ -178,6 +190,7 @@ ROWS = {
     ("escrow_deposit", guards.DEPOSIT): _write_deposit,
     ("host_retirement", guards.HOST): _retire_host,
     ("key_compromise", guards.KEY_IN_SERVICE): _ban_key,
+    ("_people_keys", guards.KEY_IN_SERVICE): _ban_lost_device,
     ("key_destruction", guards.ARCHIVE): _destroy_archive,
     ("recovery_agents", guards.REPLACED_SHARES): _destroy_replaced_shares,
     ("recovery_agents", guards.SHARES_OF_LOST_QUORUM): _retire_revision,

@@ -171,6 +171,16 @@ def _rotate(rule: str, is_done: str):
     return prepare
 
 
+def _deliver(rule: str):
+    """Return a row that gives a person their first key."""
+
+    def prepare(bench: Bench) -> Attempt:
+        bench.create_vault()
+        return _only(rule, Attempt(bench.declare_people(), bench.has_file_for_person))
+
+    return prepare
+
+
 def _watch(bench: Bench, name: str):
     """Return a function that tells whether a prefix of the vault, or the host's files of a name, have new content."""
     if name.endswith("/"):
@@ -271,4 +281,9 @@ ROWS = {
     ("rotated_keys", guards.ARCHIVING): _rotate("minimum_threshold", "records/"),
     ("rotated_keys", guards.CSR): _rotate("certificate_forbidden_extended_key_usage", "mail.csr"),
     ("rotated_keys", guards.CERTIFICATE): _rotate("certificate_max_validity", "mail.pem"),
+    ("_people_keys", guards.KEY): _deliver("protection"),
+    ("_people_keys", guards.ARCHIVING): _deliver("minimum_threshold"),
+    ("_people_keys", guards.CSR): _deliver("certificate_forbidden_extended_key_usage"),
+    ("_people_keys", guards.CERTIFICATE): _deliver("certificate_max_validity"),
+    ("_people_keys", guards.EXPORT): _deliver("export"),
 }

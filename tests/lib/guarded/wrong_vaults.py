@@ -43,6 +43,7 @@ def _erase_token(bench: Bench) -> dict:
 
 
 ROWS = {
+    "_people_keys": Bench.declare_people,
     "csr": _create_csr,
     "disk_keys": lambda bench: bench.protect_volume()[0],
     "host_retirement": _retire_host,
