@@ -11,7 +11,6 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
@@ -19,15 +18,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     AlgorithmError,
     ForeignCertificateRefused,
-    FormatError,
     KeyNotFound,
     SigningUsageRefused,
     StateError,
     UsageConflictRefused,
     WrongKeyRecovered,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import load_validated
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import RESEND
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Package, PackedKey
@@ -119,24 +118,20 @@ def _read_installed(item: PackedKey, is_history: bool) -> tuple[CertificateFacts
 
 def _check(item: PackedKey, key: PrivateKey, evidence: Evidence, is_history: bool) -> CheckedKey:
     """Check that a key may be delivered, and select its certificates."""
-    key_id = item["key_id"]
-    more = _parse_certificates(item["more_certificates"])
-    usage = _check_usage(item, replace(evidence, nearby=(*evidence.nearby, *more)), is_history)
+    installed = [facts for facts in evidence.named if facts.kind == certificate_parts.CERTIFICATE]
+    chosen = export_certificates.choose(evidence, installed, item["more_certificates"])
+    # Only a certificate from the vault may show that a recovered key decrypts.
+    certificates = tuple(key_certificates.parse_all(chosen.own))
+    usage = _check_usage(item, replace(evidence, nearby=(*evidence.nearby, *certificates)), is_history)
 
-    by_der = {facts.der: facts for facts in (*evidence.named, *more) if facts.kind == certificate_parts.CERTIFICATE}
-    candidates = list(by_der.values())
-    certificates = tuple(facts for facts in candidates if facts.key_id == key_id)
     warnings = []
-    if not certificates:
-        warnings.append(f"no certificate of key {key_id[:16]} is known, and most programs cannot import such a key")
-
-    chain: list[bytes] = []
-    for certificate in certificates:
-        issuers = key_certificates.find_chain(certificate, candidates)
-        chain += issuers
-        if not issuers and not _is_self_issued(certificate):
-            warnings.append(f"the file lacks the certificate of the CA that has certified its {usage} key")
-    return CheckedKey(key, usage, certificates, tuple(chain), tuple(dict.fromkeys(warnings)))
+    if not chosen.own:
+        key_id = item["key_id"][:16]
+        warnings.append(f"no certificate of key {key_id} is known, and most programs cannot import such a key")
+    for certificate in chosen.without_issuer:
+        description = key_certificates.describe_certificate(certificate)
+        warnings.append(f"the file lacks the certificate of the CA that has issued {description}")
+    return CheckedKey(key, usage, certificates, chosen.chain, tuple(warnings))
 
 
 def _check_usage(item: PackedKey, evidence: Evidence, is_history: bool) -> str:
@@ -156,21 +151,5 @@ def _check_usage(item: PackedKey, evidence: Evidence, is_history: bool) -> str:
     return usage
 
 
-def _parse_certificates(texts: Sequence[str]) -> list[CertificateFacts]:
-    """Parse the PEM certificates from the vault."""
-    certificates = []
-    for text in texts:
-        try:
-            certificates += pem.read_contents(text, pem.CERTIFICATE)
-        except FormatError as error:
-            raise FormatError(f"a certificate from the vault is malformed: {error}") from error
-    return key_certificates.parse_all(certificates)
-
-
 def _certifies(facts: CertificateFacts, key_id: str) -> bool:
     return facts.kind == certificate_parts.CERTIFICATE and facts.key_id == key_id
-
-
-def _is_self_issued(certificate: CertificateFacts) -> bool:
-    issuer, _validity, subject = certificate_parts.read(certificate.der, tolerant=True).fields[2:5]
-    return issuer.whole == subject.whole

@@ -102,10 +102,24 @@ def test_a_history_has_every_certificate_and_names_what_is_missing(station):
     chainless["more_certificates"] = [station.certify(load(chainless), "key_agreement")]
 
     lacks_chain, lacks_certificate = station.deliver(package)["warnings"]
-    assert f"CA that has certified key {chainless['key_id'][:16]}" in lacks_chain
+    assert "CA that has issued CN=Anna Berg" in lacks_chain
     assert f"no certificate of key {bare['key_id'][:16]}" in lacks_certificate
     key_ids, certificate_count = read_pkcs12(station.file("a"), station.read_password("a"))
     assert (len(key_ids), certificate_count) == (3, 4)
+
+
+def test_a_recovered_key_gets_only_the_vaults_encryption_certificates_which_confirm_its_usage(station):
+    package = station.prepare("a", (), is_history=True)
+    item = station.add_key("a", "key_agreement", is_bound=False)
+    package["keys"] = [item]
+    os.unlink(item["certificate"])
+    assert refuse(station, package) == "DeclaredUsageOnlyRefused"
+
+    item["more_certificates"] = [station.certify(load(item), usage) for usage in ("signature", "key_agreement")]
+    station.deliver(package)
+    summary = pkcs12_summary.read(station.file("a").read_bytes(), station.read_password("a"))
+    wanted = hashlib.sha256(pem.read_single_block(item["more_certificates"][1], pem.CERTIFICATE)).hexdigest()
+    assert ([key.certificate for key in summary.keys], summary.chain) == ([wanted], ())
 
 
 def test_a_history_has_no_signing_key(station):
