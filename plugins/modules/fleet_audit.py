@@ -319,6 +319,28 @@ audit:
       elements: dict
       returned: success
       version_added: 1.1.0
+    people:
+      description: >-
+        Each person of the playbook C(people), with C(id), C(name), C(addresses), C(state), C(expires) and C(key_count),
+        and the C(cause), C(stage) and C(updated) time of the last delivery.
+      type: list
+      elements: dict
+      returned: with a vault
+      version_added: 1.4.0
+    delivered_certificates:
+      description: The delivered certificates, as in the JSON output of C(docs/reference/status.md).
+      type: list
+      elements: dict
+      returned: with a vault
+      version_added: 1.4.0
+    recoveries:
+      description: >-
+        Each recovery, the latest first, with C(request_id), C(key_owner), C(key_ids), C(host), C(requested_by),
+        C(reason), C(approved_by), and the times C(requested) and C(completed).
+      type: list
+      elements: dict
+      returned: with a vault
+      version_added: 1.4.0
     hosts:
       description: Each host's counts and C(fips_mode), or its C(problem).
       type: list

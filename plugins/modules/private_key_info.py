@@ -238,6 +238,11 @@ options:
         written in check mode.
     type: bool
     default: false
+  _people:
+    description: Internal. Whether the role C(audit) checks the files and pages of the playbook C(people) on this host.
+    type: bool
+    default: false
+    version_added: 1.4.0
   vault:
     version_added: 1.1.0
 extends_documentation_fragment:
@@ -935,6 +940,12 @@ not_looked_at:
   returned: success
   type: list
   elements: str
+_taken:
+  description: Internal. The files and pages of people that have left this host.
+  returned: with O(_people), if any were waiting
+  type: list
+  elements: str
+  version_added: 1.4.0
 spool_id:
   description: Identifies the file with the rows.
   returned: with O(spool)
@@ -998,6 +1009,7 @@ ARGUMENT_SPEC = {
         },
     },
     "spool": {"type": "bool", "default": False},
+    "_people": {"type": "bool", "default": False},
 }
 
 

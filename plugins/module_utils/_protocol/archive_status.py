@@ -178,6 +178,30 @@ class CertificateSummary(TypedDict):
     unrecorded_hosts: list[str]
 
 
+class DeliveredRow(TypedDict):
+    """An owner's latest certificate of one kind, whose key ``playbook`` has delivered from ``host``."""
+
+    owner: str
+    host: str
+    playbook: str
+    key_id: str
+    signs: bool
+    expires: str
+    state: str
+
+
+class DeliveredSummary(TypedDict):
+    """The delivered certificates. The lists have only the first few."""
+
+    counts: dict[str, int]
+    #: The number of people who have not left, and of those who have.
+    people: int
+    left: int
+    to_replace_count: int
+    to_replace: list[DeliveredRow]
+    next_to_expire: list[DeliveredRow]
+
+
 class VolumeRow(TypedDict):
     """A LUKS volume of a host, as a run last saw it."""
 
@@ -228,6 +252,7 @@ class Status(TypedDict):
     stale: str | None
     counts: KeyCounts
     certificates: CertificateSummary
+    delivered: DeliveredSummary
     disks: VolumeSummary
     differences: list[DifferenceRow]
     unfinished_departures: list[str]

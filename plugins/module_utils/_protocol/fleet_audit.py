@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import DeliveredRow, Status
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, PolicyOptions
 
 
@@ -140,6 +140,38 @@ class KeyRow(_KeyRowOptional):
     worst: str | None
 
 
+class PersonRow(TypedDict):
+    """An item of ``audit.people``."""
+
+    id: str
+    name: str
+    addresses: list[str]
+    #: ``left``, ``none``, or the most urgent state of the person's current certificates.
+    state: str
+    #: When the first of them expires.
+    expires: str | None
+    #: The number of keys that the person has ever been given.
+    key_count: int
+    #: The cause and stage of the last delivery, and when it reached that stage.
+    cause: str | None
+    stage: str | None
+    updated: str | None
+
+
+class RecoveryRow(TypedDict):
+    """An item of ``audit.recoveries``. What the vault no longer shows is None."""
+
+    request_id: str
+    key_owner: str | None
+    key_ids: list[str]
+    host: str
+    requested_by: str | None
+    requested: str | None
+    reason: str | None
+    approved_by: list[str]
+    completed: str
+
+
 class HostRow(TypedDict):
     """An item of ``audit.hosts``."""
 
@@ -226,6 +258,10 @@ class _OutcomeOptional(TypedDict, total=False):
     # Files from earlier releases lack these.
     certificates: list[FleetCertificateRow]
     disk_keys: list[DiskKeyRow]
+    # An audit without a vault lacks these too.
+    people: list[PersonRow]
+    delivered_certificates: list[DeliveredRow]
+    recoveries: list[RecoveryRow]
 
 
 class Outcome(HistoryEntry, _OutcomeOptional):

@@ -98,6 +98,7 @@ class Options(StateDirOptions):
     authorized_keys: list[str]
     volumes: VolumeOptions | None
     spool: bool
+    _people: bool
 
 
 class TokenRow(TypedDict):
@@ -328,10 +329,18 @@ class ReturnValues(TypedDict, total=False):
     fips_mode: str
     receipts: list[ReceiptRow]
     kept_files: list[KeptFileRow]
+    #: Those of the requested ``waiting`` paths that are gone.
+    _taken: list[str]
     installed_certificates: list[InstalledCertificateRow]
     proposals: list[ProposalRow]
     volumes: Volumes
     not_looked_at: list[str]
 
 
-INSPECT: Step[None, None, Row] = Step(None)
+class InspectRequest(TypedDict):
+    """The paths of people's files and pages that the last run of the playbook people has found on this host."""
+
+    waiting: list[str]
+
+
+INSPECT: Step[InspectRequest | None, None, Row] = Step(None)

@@ -63,6 +63,9 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         problems += host_search.explain_omitted_rows(searched)
         receipts, receipt_problems = _receipts.read_all(state_dir)
         extra.update(_describe_records(searched, host, receipts, state_dir, problems))  # 4
+        request = task.read_relay(protocol.INSPECT)
+        if request:
+            _add_deliveries(extra, searched, request["waiting"])
     if searched and search_options and search_options.get("propose"):
         extra["proposals"] = _build_proposals(searched, gathered, state_dir, problems)  # 5
     volume_options = params.get("volumes")
@@ -121,6 +124,15 @@ def _describe_records(
         "kept_files": kept_files.build_rows(searched.inventory, host.kept, key_ids, receipts, state_dir, problems),
         "installed_certificates": certificate_validity.build_rows(host.named, state_dir, problems),
     }
+
+
+def _add_deliveries(extra: protocol.ReturnValues, searched: host_search.SearchResult, waiting: Sequence[str]) -> None:
+    """Report which of people's files and pages are gone, and list the other files as kept on purpose."""
+    # Imported here, because only a station needs it.
+    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import waiting_files
+
+    extra["_taken"] = waiting_files.list_taken(waiting)
+    extra["kept_files"] += waiting_files.build_rows(searched.inventory, waiting)
 
 
 def _build_receipt_row(receipt: Receipt) -> protocol.ReceiptRow:

@@ -535,6 +535,20 @@ INCIDENT_UNFINISHED = Kind(
         "keyops_revoked_by_hand."
     ),
 )
+DELIVERED_CERTIFICATE_EXPIRING = Kind(
+    id="KL059",
+    slug="delivered-certificate-expiring",
+    severity="medium",
+    title="Delivered certificate that is expiring or expired",
+    remedy="Deliver a new key to its owner, or record that the owner has left.",
+)
+DELIVERY_NOT_TAKEN = Kind(
+    id="KL060",
+    slug="delivery-not-taken",
+    severity="low",
+    title="File or password page that was not taken in two weeks",
+    remedy="Hand it over, remove it from the station, and run the playbook people.",
+)
 
 #: All kinds above, in the order of their definition.
 KINDS = tuple(value for value in list(globals().values()) if isinstance(value, Kind))

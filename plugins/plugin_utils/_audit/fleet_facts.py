@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certifica
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.deliveries import Deliveries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 
 
@@ -92,7 +93,7 @@ class ObservedVault:
         differences: The recorded keys that the audited hosts lack.
         moved_keys: For some of those, another audited host that declares and has the key or its successor.
         survey: The recoverability of every key.
-        events: The events that the archive status needs.
+        events: The events that the archive status and the table of recoveries need.
         unlayered: By key ID, a recovery group that can decrypt the key without a post-quantum key. None if the vault
             has no post-quantum layer at all.
         banned: The IDs of the keys that were reported as compromised.
@@ -103,6 +104,7 @@ class ObservedVault:
         replacements: The vault paths of the notes that record which keys a rotation replaced (key_notes.py).
         disk_keys_in_use: The IDs of the disk keys that a volume depends on.
         open_steps: What incidents still lack; None if that was not read.
+        delivered: The people and the delivered certificates; None if they were not read.
     """
 
     records: dict[str, tuple[Record, ...]] = field(default_factory=dict)
@@ -128,6 +130,7 @@ class ObservedVault:
     replacements: frozenset[str] = frozenset()
     disk_keys_in_use: frozenset[str] = frozenset()
     open_steps: tuple[OpenStep, ...] | None = None
+    delivered: Deliveries | None = None
 
 
 @dataclass(frozen=True, slots=True)

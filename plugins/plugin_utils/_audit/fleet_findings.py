@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedKey,
     UnreadableKey,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import deliveries
 
 #: The most locations that a finding about copies lists.
 _MAX_LISTED_LOCATIONS = 20
@@ -83,11 +84,13 @@ def find_certificates_without_key(
 ) -> Iterator[Finding]:
     """Yield a finding for each certificate whose private key is on no host.
 
-    The certificates of CAs and recovery agents are skipped, and so are those that this collection keeps on purpose.
+    The certificates of CAs, recovery agents and people are skipped, and so are those that are kept on purpose.
     So is one whose host has an unidentified key of its algorithm, which is a finding already.
     """
     known_key_ids = _collect_key_ids(hosts)
     known_key_ids.update(agent_key_ids)
+    if vault and vault.delivered:
+        known_key_ids.update(deliveries.list_key_ids(vault.delivered.people))
     unidentified_in_fleet = _collect_unidentified_algorithms(hosts)
     for host in hosts:
         unidentified_on_host = _collect_unidentified_algorithms([host])

@@ -17,7 +17,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, unproven_groups
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
+    finding_kinds,
+    past_recoveries,
+    unproven_groups,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedReceipt
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, standing
@@ -30,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import LogReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, exported_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
@@ -105,12 +110,17 @@ def read_vault(
         alarms=alarms,
         head=(log.head.number, log.head.digest),
         survey=survey,
-        events=tuple(event for event in log.events if event.action in activity.ACTIONS),
+        events=tuple(filter(_is_needed, log.events)),
         unlayered=unlayered,
         banned=banned,
         departed=departed,
         replacements=replacement_paths,
     )
+
+
+def _is_needed(event: Event) -> bool:
+    """Return whether the status or the table of recoveries needs an event."""
+    return event.action in (*activity.ACTIONS, past_recoveries.REQUEST_ACTION) or exported_certificates.is_needed(event)
 
 
 def _collect_referenced_paths(keys: Iterable[ArchivedKey]) -> set[str]:

@@ -164,6 +164,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
     public_keys = reader.read(_read_public_keys, result.get("public_keys"))
     volumes = reader.read(volume_reports.parse, result.get("volumes"))
     fips_mode = reader.read(_read_fips_mode, result.get("fips_mode"))
+    taken = reader.read_rows("_taken", _read_taken_path)
     if reader.problem:
         not_searched.insert(0, NotSearched(Extent.HOST, reader.problem))
     return HostSurvey(
@@ -177,7 +178,15 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
         public_keys=public_keys or {},
         volumes=volumes,
         fips_mode=fips_mode,
+        taken=frozenset(taken),
     )
+
+
+def _read_taken_path(path: object) -> str:
+    """Return a path unchanged, because it is only compared; raise ValueError if it is not a string."""
+    if not isinstance(path, str):
+        raise ValueError("not a path")
+    return path
 
 
 def _read_fips_mode(mode: str | None) -> str | None:

@@ -280,6 +280,7 @@ class HostSurvey:
         public_keys: By key ID, the PEM public keys whose private key is not on this host.
         volumes: Its LUKS headers, if it has reported them. Their text is not escaped.
         fips_mode: Whether its modules run in FIPS mode, if it has reported that.
+        taken: The paths of people's files and pages that the vault lists as waiting, and that it no longer has.
     """
 
     name: str
@@ -292,6 +293,7 @@ class HostSurvey:
     public_keys: dict[str, str] = field(default_factory=dict, repr=False)
     volumes: VolumeReport | None = None
     fips_mode: str | None = None
+    taken: frozenset[str] = frozenset()
 
     @classmethod
     def without_answer(cls, name: str, reason: str) -> HostSurvey:

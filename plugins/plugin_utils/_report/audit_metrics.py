@@ -13,6 +13,7 @@ from typing import cast
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import deliveries
 
 #: The labels and value of each sample of one metric.
 _Samples = Iterable[tuple[Mapping[str, str], float]]
@@ -54,6 +55,7 @@ def _format_metrics(audit: Outcome) -> Iterator[str]:
         )
 
     yield from _format_state_metrics(audit)
+    yield from _format_delivery_metrics(audit)
     yield from _format_single_gauge("time_seconds", "Time of the audit.", times.parse(audit["time"]).timestamp())
 
 
@@ -77,6 +79,20 @@ def _format_state_metrics(audit: Outcome) -> Iterator[str]:
         counts = cast("Mapping[str, int]", status["counts"])  # mypy types the values of any TypedDict as object
         samples = [({"state": state}, count) for state, count in counts.items()]
         yield from _format_gauge("recoverability", "Archived keys; at_risk is a subset of recoverable.", samples)
+
+
+def _format_delivery_metrics(audit: Outcome) -> Iterator[str]:
+    """Yield the totals of the delivered certificates, if there are any. No label has an owner's name."""
+    rows = audit.get("delivered_certificates")
+    if not rows:
+        return
+    samples = [({"state": state}, count) for state, count in deliveries.count_states(rows).items()]
+    yield from _format_gauge("delivered_certificates", "Latest delivered certificates of current owners.", samples)
+
+    expiry_times = [row["expires"] for row in rows if row["state"] in ("valid", "due", "overdue")]
+    if expiry_times:
+        seconds = times.parse(min(expiry_times)).timestamp()
+        yield from _format_single_gauge("delivered_expiry_seconds", "When the next of them expires.", seconds)
 
 
 def _format_single_gauge(name: str, help_text: str, value: float) -> Iterator[str]:

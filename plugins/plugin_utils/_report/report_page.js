@@ -6,6 +6,7 @@
 
   const cellValue = (row, index, kind) => {
     const cell = row.cells[index];
+    if (!cell || cell.colSpan > 1) return "";  // like findings have no single location or key
     const given = cell.dataset.value;
     return kind === "text" ? cell.textContent.trim() : Number(given === undefined ? cell.textContent : given);
   };
@@ -55,25 +56,42 @@
     });
   };
 
-  const textOf = new WeakMap();
-  const searchable = (row) => {
-    if (!textOf.has(row)) textOf.set(row, `${row.textContent} ${row.dataset.key || ""}`.toLowerCase());
-    return textOf.get(row);
+  // A row of like findings has an item for each. Any other row is its own only item.
+  const listItems = (row) => {
+    const items = row.querySelectorAll("li");
+    return items.length ? Array.from(items) : [row];
   };
 
-  const matches = (row, wanted) => wanted.every(([name, value]) =>
-    name === "text" ? value.split(/\s+/).every((word) => searchable(row).includes(word)) : row.dataset[name] === value);
+  const textOf = new WeakMap();
+  const searchable = (row, item) => {
+    if (!textOf.has(item)) {
+      const shared = item === row ? [] : [row.cells[0], row.cells[1], ...row.querySelectorAll("p, .command")];
+      const text = [...shared, item].map((part) => part.textContent).join(" ");
+      textOf.set(item, `${text} ${item.dataset.key || ""}`.toLowerCase());
+    }
+    return textOf.get(item);
+  };
+
+  const matches = (row, item, wanted) => wanted.every(([name, value]) =>
+    name === "text" ? value.split(/\s+/).every((word) => searchable(row, item).includes(word)) : row.dataset[name] === value);
 
   const filter = (controls, table) => {
     const wanted = Array.from(controls.querySelectorAll("[data-filter]"),
       (field) => [field.dataset.filter, field.dataset.filter === "text" ? field.value.trim().toLowerCase() : field.value])
       .filter((pair) => pair[1] !== "");
     let shown = 0;
+    let total = 0;
     for (const row of table.tBodies[0].rows) {
-      row.hidden = !matches(row, wanted);
-      if (!row.hidden) shown += 1;
+      const items = listItems(row);
+      for (const item of items) item.hidden = !matches(row, item, wanted);
+      const matching = items.filter((item) => !item.hidden).length;
+      row.hidden = matching === 0;
+      const details = row.querySelector("details");
+      if (details) details.open = matching > 0 && matching < items.length;
+      shown += matching;
+      total += items.length;
     }
-    controls.querySelector("output").textContent = `${shown} of ${table.tBodies[0].rows.length}`;
+    controls.querySelector("output").textContent = `${shown} of ${total}`;
   };
 
   for (const controls of document.querySelectorAll(".controls")) {

@@ -28,7 +28,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_a
     Outcome,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import quantum_risk, report_verdict
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import (
+    finding_groups,
+    quantum_risk,
+    report_verdict,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_charts import (
     WIDTH,
     draw_charts,
@@ -57,7 +61,7 @@ class _HostSection(HostRow):
 
     number: int
     rows: list[KeyRow]
-    findings: list[FindingRow]
+    finding_groups: list[list[FindingRow]]
     #: The number of findings that are not accepted, by severity.
     counts: Counter[str]
 
@@ -89,6 +93,9 @@ def render_page(audit: Outcome, history: Sequence[HistoryEntry], title: str) -> 
         missing=explain_missing_charts(charts, audit),
         severities=list(reversed(SEVERITIES)),
         findings=audit["findings"][:_MAX_ROWS],
+        finding_groups=finding_groups.group(audit["findings"][:_MAX_ROWS]),
+        people=audit.get("people", []),
+        recoveries=audit.get("recoveries", []),
         keys=audit["keys"][:_MAX_ROWS],
         quantum=quantum_risk.assess(audit["keys"]),
         most_quantum_rows=_MAX_QUANTUM_ROWS,
@@ -116,7 +123,8 @@ def _build_host_sections(audit: Outcome) -> list[_HostSection]:
         keys = keys_by_host.get(host["host"], [])
         findings = findings_by_host.get(host["host"], [])
         counts = Counter(finding["severity"] for finding in findings if not finding["accepted"])
-        sections.append({**host, "number": number, "rows": keys, "findings": findings, "counts": counts})
+        groups = finding_groups.group(findings)
+        sections.append({**host, "number": number, "rows": keys, "finding_groups": groups, "counts": counts})
     return sections
 
 

@@ -52,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import exported_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
@@ -93,7 +94,7 @@ def read_events(vault: Vault) -> list[Event]:
 
     These are the events about recoveries, votes that were carried out, and copies of the archive for escrow agencies,
     and the alarms, some of which have evidence that an archived encryption key is used to sign. The letters also
-    need the events of recovery requests that violate the policy.
+    need the events of recovery requests that violate the policy. Exports and removals show what was delivered.
     """
     events, _index = read_events_and_index(vault)
     return events
@@ -102,7 +103,7 @@ def read_events(vault: Vault) -> list[Event]:
 def read_events_and_index(vault: Vault) -> tuple[list[Event], event_index.EventIndex]:
     """Return the result of ``read_events``, and an index of the log that makes the next call faster if it is stored."""
     # The name omits the notes of the policy and of lost bans. A release that wrote none has a complete index.
-    selection = event_index.Selection(" ".join([*ACTIONS, "alarm"]), _may_be_needed, _is_needed)
+    selection = event_index.Selection(" ".join([*ACTIONS, "alarm", "export"]), _may_be_needed, _is_needed)
     return event_index.read_selected(vault, selection)
 
 
@@ -110,7 +111,9 @@ def _may_be_needed(content: bytes) -> bool:
     """Return whether the status report may need the log event with these bytes, without parsing it."""
     if content.startswith(_EVENT_PREFIXES) or _POLICY_MARKER in content:
         return True
-    return alarms.may_be_alarm(content) or lost_bans.may_be_noted(content)
+    return (
+        alarms.may_be_alarm(content) or lost_bans.may_be_noted(content) or exported_certificates.may_be_needed(content)
+    )
 
 
 def _is_needed(event: Event) -> bool:
@@ -119,6 +122,7 @@ def _is_needed(event: Event) -> bool:
         or event.outcome == "alarm"
         or policy_notes.is_noted_request(event)
         or lost_bans.is_noted(event)
+        or exported_certificates.is_needed(event)
     )
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import datetime
 import shlex
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -40,7 +40,13 @@ class _Step(NamedTuple):
 
 
 def list_steps(
-    status: Status, survey: Survey, inventory: Sequence[str], waiting: Collection[str], incidents: Sequence[NextStepRow]
+    status: Status,
+    survey: Survey,
+    inventory: Sequence[str],
+    waiting: Collection[str],
+    incidents: Sequence[NextStepRow],
+    for_owners: Sequence[NextStepRow],
+    history_requests: Collection[str],
 ) -> list[NextStepRow]:
     """Return the actions that the operator of the key archive should take next, each with its text and any command.
 
@@ -52,6 +58,8 @@ def list_steps(
         waiting: The IDs of the keys for which former recovery agents' secret shares will be destroyed after a waiting
             period.
         incidents: The steps that finish incidents. They come first, because an attacker may be using a key.
+        for_owners: The steps that deliver keys.
+        history_requests: The IDs of the recovery requests that those steps complete.
     """
     if status["stale"]:  # any other advice would rest on data that may be incomplete
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
@@ -61,16 +69,23 @@ def list_steps(
     steps += _recommend_for_alarms(status)
     steps += _recommend_for_offline_cas(status)
     steps += _recommend_for_certificates(status["certificates"])
-    steps += _recommend_for_former_quorums(status, survey, waiting)
+    urgent = _format_steps(steps, inventory)
+
+    steps = list(_recommend_for_former_quorums(status, survey, waiting))
     steps += _recommend_for_lost_keys(status)
-    steps += _recommend_for_requests(status)
+    steps += _recommend_for_requests(status, history_requests)
     steps += _recommend_for_decisions(status)
     steps += _recommend_for_agents(status)
     steps += _recommend_for_deposits(status)
     if status["counts"]["recoverable"] and not status["drill"] and not any(row["drill"] for row in status["requests"]):
         steps.append(_Step("Test a complete recovery with the real agents.", "drill", ("keyops_host=HOST",)))
 
-    rows = list(incidents)
+    others = [row for row in _format_steps(steps, inventory) if row not in urgent]
+    return [*incidents, *urgent, *for_owners, *others]
+
+
+def _format_steps(steps: Iterable[_Step], inventory: Sequence[str]) -> list[NextStepRow]:
+    rows: list[NextStepRow] = []
     for step in dict.fromkeys(steps):  # without duplicates, in order
         command = None
         if step.playbook:
@@ -216,7 +231,7 @@ def _recommend_for_lost_keys(status: Status) -> Iterator[_Step]:
         yield _Step(text, "request", ("keyops_host=HOST", "keyops_reason=REASON"))
 
 
-def _recommend_for_requests(status: Status) -> Iterator[_Step]:
+def _recommend_for_requests(status: Status, history_requests: Collection[str]) -> Iterator[_Step]:
     """Recommend the next action for each open recovery request that can still be completed.
 
     The playbook that completes a request reads its replies, so ``agents`` is needed only to write missing letters.
@@ -224,6 +239,11 @@ def _recommend_for_requests(status: Status) -> Iterator[_Step]:
     has_letters = any(row["step"] == "approve" for row in status["letters"])
     for row in status["requests"]:
         if not row["possible"]:
+            continue
+
+        if row["id"] in history_requests:
+            if row["needed"]:
+                yield _Step(_format_review_instruction(row, "request"), None if has_letters else "agents")
             continue
 
         request_variable = f"keyops_request_id={row['id']}"

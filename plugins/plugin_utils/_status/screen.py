@@ -16,6 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     CaRow,
     CertificateSummary,
     DecisionRow,
+    DeliveredRow,
+    DeliveredSummary,
     DepositRow,
     DifferenceRow,
     DrillRow,
@@ -101,6 +103,7 @@ def list_sections(status: Status) -> list[Section]:
         "Old revisions": _truncate([_format_retirement(row) for row in status.get("retirements", ())]),
         **_describe_volumes(status.get("disks")),
         **certificate_sections,
+        **_describe_deliveries(status.get("delivered")),
         "NOT REVOKED": _truncate([f"certificates of {owner}, who has left" for owner in departed]),
         "Agents": _truncate([_format_agent(row, status["time"]) for row in agents], _MAX_AGENTS),
         "Requests": _truncate([_format_approval_progress(row, f"for {row['host']}") for row in status["requests"]]),
@@ -166,6 +169,27 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
         "Next to expire": format_rows(summary["next_to_expire"], [], "{expires}"),
         "CAs": _truncate([_format_ca(row) for row in summary["cas"]]),
     }
+
+
+def _describe_deliveries(summary: DeliveredSummary | None) -> _RawSections:
+    """Return the sections about people and delivered certificates, if there are any."""
+    if summary is None:
+        return {}
+    has_people = summary["people"] or summary["left"]
+    parts = [f"{count} {state}" for state, count in reversed(summary["counts"].items()) if count]
+    totals = f"certificates: {', '.join(parts)}" if parts else None
+    to_replace = [_format_delivered(row) for row in summary["to_replace"]]
+    return {
+        "People": [f"{summary['people']} current, {summary['left']} left" if has_people else None],
+        "Delivered": [totals, *(f"next to expire: {_format_delivered(row)}" for row in summary["next_to_expire"])],
+        "NEW KEYS NEEDED": to_replace + _format_omitted_count(range(summary["to_replace_count"]), len(to_replace)),
+    }
+
+
+def _format_delivered(row: DeliveredRow) -> str:
+    kind = "signing" if row["signs"] else "encryption"
+    state = _EXPIRY_TEXTS.get(row["state"], f"is {row['state'].upper()}").format(row["expires"][:10])
+    return f"{row['owner']}: the {kind} certificate {state}"
 
 
 def _count_certificates(summary: CertificateSummary) -> dict[str, int]:

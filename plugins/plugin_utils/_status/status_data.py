@@ -33,6 +33,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     certificate_states,
+    deliveries,
+    delivery_steps,
     explanations,
     incident_steps,
     key_differences,
@@ -48,6 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessmen
     UNUSABLE,
     Recoverability,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.deliveries import Deliveries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, find_obsolete
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -66,6 +69,7 @@ def read_status(
     disks: VolumeSummary | None = None,
     differences: Sequence[Difference] | None = None,
     open_steps: Sequence[OpenStep] | None = None,
+    delivered: Deliveries | None = None,
 ) -> Status:
     """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
 
@@ -78,6 +82,7 @@ def read_status(
         disks: Likewise, that of their LUKS volumes.
         differences: The keys that the hosts lack, if the caller has inspected them.
         open_steps: What incidents still lack, if the caller has already read it.
+        delivered: Likewise, the people and the delivered certificates.
     """
     activity = read_activity(vault, survey, events)
     roster = survey.roster
@@ -96,6 +101,8 @@ def read_status(
         differences = key_differences.find(vault, survey, events, hosts)
     if open_steps is None:
         open_steps = incident_steps.find(vault, survey, hosts)
+    if delivered is None:
+        delivered = deliveries.read(vault, survey.archives, events)
 
     status: Status = {
         "format": FORMAT,
@@ -104,6 +111,7 @@ def read_status(
         "stale": _explain_stale_vault(vault) or lost_bans.explain(vault, events),
         "counts": _count_keys_by_state(archived, len(survey.keys)),
         "certificates": certificates or certificate_states.read_report(vault, hosts, events).summary,
+        "delivered": deliveries.summarize(delivered),
         "disks": disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
         "differences": key_differences.describe(vault, differences, survey, inventory),
         "unfinished_departures": [step.person for step in open_steps if step.task is Task.FINISH_DEPARTURE],
@@ -123,15 +131,23 @@ def read_status(
         "letters": _describe_letters(vault, waiting, {request["id"] for request in activity.requests}),
         "deposits": list(_describe_deposits(survey, activity)),
         "drill": activity.drill,
-        "problems": [*roster.problems, *_describe_invalid_objects(survey, activity)],
+        "problems": [*roster.problems, *_describe_invalid_objects(survey, activity, delivered)],
         "next": [],
     }
+
+    stations = {row["host"] for row in delivered.rows}
+    unrecorded = status["certificates"]["unrecorded_hosts"]
+    status["certificates"]["unrecorded_hosts"] = [host for host in unrecorded if host not in stations]
 
     waiting_key_ids: set[str] = set()
     for retirement in waiting:
         waiting_key_ids.update(retirement.key_ids)
     incidents = incident_steps.recommend(open_steps, hosts, inventory)
-    status["next"] = next_steps.list_steps(status, survey, inventory, waiting_key_ids, incidents)
+    for_owners = delivery_steps.recommend(delivered, inventory)
+    history_requests = delivery_steps.find_history_requests(vault, delivered.people, activity.requests)
+    status["next"] = next_steps.list_steps(
+        status, survey, inventory, waiting_key_ids, incidents, for_owners, history_requests
+    )
     return status
 
 
@@ -280,10 +296,11 @@ def _describe_deposits(survey: Survey, activity: Activity) -> Iterator[DepositRo
         }
 
 
-def _describe_invalid_objects(survey: Survey, activity: Activity) -> Iterator[str]:
-    """Yield one message about the invalid archive records, recovery requests and decisions in the vault, if any."""
+def _describe_invalid_objects(survey: Survey, activity: Activity, delivered: Deliveries) -> Iterator[str]:
+    """Yield one message about the invalid archive records, recovery requests, decisions and person notes, if any."""
     paths = [problem.path for problem in survey.invalid]
     paths += [problem.path for problem in survey.hidden]
     paths += activity.invalid
+    paths += delivered.people.damaged
     if paths:
         yield f"{len(paths)} invalid object(s) in the vault were skipped, such as {paths[0]}"

@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     activity,
     certificate_states,
+    deliveries,
     incident_steps,
     key_lookup,
     screen,
@@ -65,8 +66,17 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         volumes = volume_states.read_rows(task.vault, survey, hosts)
         disks = volume_states.summarize(volumes)
         open_steps = incident_steps.find(task.vault, survey, hosts, task.read_shared_keys)
+        delivered = deliveries.read(task.vault, survey.archives, events)
         status = status_data.read_status(
-            task.vault, survey, events, hosts, task.inventory, certificates.summary, disks, open_steps=open_steps
+            task.vault,
+            survey,
+            events,
+            hosts,
+            task.inventory,
+            certificates.summary,
+            disks,
+            open_steps=open_steps,
+            delivered=delivered,
         )
     except VaultForbidden as error:
         raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error
@@ -83,7 +93,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         key_rows: Sequence[protocol.KeyRow] = rows
         if not rows:
             key_rows = [key_lookup.describe_key(item, survey.roster, hosts, alarms) for item in survey.keys.values()]
-        complete = {**status, "keys": key_rows, "installed": certificates.rows, "volumes": volumes}
+        complete = {
+            **status,
+            "keys": key_rows,
+            "installed": certificates.rows,
+            "volumes": volumes,
+            "delivered_certificates": delivered.rows,
+        }
         _write(os.path.abspath(dest), complete, task.check_mode)
 
     reported_keys = matches or survey.keys.values()

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     accepted_findings,
     all_findings,
     audit_outcome,
+    delivery_findings,
     disk_checks,
     finding_actions,
     gathered_facts,
@@ -40,6 +41,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     location_findings,
     named_cas,
     offline_findings,
+    past_recoveries,
+    people_rows,
     renewal_plans,
     signing_response,
     unresolved_findings,
@@ -155,11 +158,20 @@ def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Resul
 
 
 def _shorten_outcome(outcome: protocol.Outcome) -> protocol.Outcome:
-    """Shorten an audit's results for Ansible: omit keys and certificates, and keep only the most severe problems.
+    """Shorten an audit's results for Ansible: omit its inventories, and keep only the most severe problems.
 
     Problems that the operator has accepted as known risks are omitted too.
     """
-    return {**outcome, "keys": [], "certificates": [], "disk_keys": [], "findings": _list_most_severe(outcome)}
+    return {
+        **outcome,
+        "keys": [],
+        "certificates": [],
+        "disk_keys": [],
+        "people": [],
+        "delivered_certificates": [],
+        "recoveries": [],
+        "findings": _list_most_severe(outcome),
+    }
 
 
 def _list_most_severe(outcome: protocol.Outcome) -> list[protocol.FindingRow]:
@@ -193,6 +205,7 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     if task.vault:
         stored = _inspect_vault(task, hosts, settings.cas)
         stored = incident_findings.add(task.vault, stored, task.hosts, task.inventory, task.read_shared_keys)
+        stored = delivery_findings.add(task.vault, stored, hosts, settings.renewal)
         stored = location_findings.add_differences(task.vault, stored, hosts, task.is_offline, task.hosts)
         observed_vault = disk_checks.check_fleet(task.vault, hosts, stored)
         has_new_checks, disk_messages = disk_checks.store(
@@ -217,6 +230,10 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     outcome["notes"] += status_notes + disk_messages
     if observed_vault:
         outcome["notes"] += _note_unlisted_hosts(task, observed_vault, host_names, status)
+        outcome["recoveries"] = past_recoveries.read(task.vault, observed_vault.events)
+    if observed_vault and observed_vault.delivered:
+        outcome["people"] = people_rows.list_people(observed_vault.delivered)
+        outcome["delivered_certificates"] = people_rows.list_certificates(observed_vault.delivered)
     finding_actions.offer_remedies(_list_most_severe(outcome))
 
     reached = params["fail_at"] != "never" and audit_outcome.reaches_severity(outcome, params["fail_at"])
@@ -313,6 +330,7 @@ def _read_status(
             task.inventory,
             differences=observed_vault.differences,
             open_steps=observed_vault.open_steps,
+            delivered=observed_vault.delivered,
         )
     except VaultForbidden:
         return None, ["agents' proofs, requests and deposits: this credential may not read them; use the auditor's"]

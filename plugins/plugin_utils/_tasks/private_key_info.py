@@ -22,7 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import s
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import search_scope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes, slot_notes
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _DEFAULT_MAX_ROWS = 5000
@@ -77,14 +77,27 @@ def _inspect_with_volumes(
     """Have the host read the headers of its declared and recorded volumes too, and add what the audit compares."""
     notes = slot_notes.read(task.vault, [task.host])[task.host] if task.vault else []
     devices = options["devices"] + volume_reports.list_devices(disks, notes)
-    result = dict(
-        task.call(protocol.INSPECT, None, spool=None, search=search, volumes={**options, "devices": devices}).raw
-    )
+    request = protocol.InspectRequest(waiting=_list_waiting(task)) if task.params.get("_people") else None
+    reply = task.call(protocol.INSPECT, request, spool=None, search=search, volumes={**options, "devices": devices})
+    result = dict(reply.raw)
     reported = result.get("volumes")
     volumes = dict(reported) if isinstance(reported, Mapping) else {}
     volumes["declared"] = [{"device": item["device"], "retired": item["retired"]} for item in disks]
     volumes["notes_digest"] = volume_reports.hash_notes(notes)
     return {**result, "volumes": volumes}
+
+
+def _list_waiting(task: ControllerTask[protocol.Options]) -> list[str]:
+    """Return the paths of the files and pages that the vault lists as waiting on this host."""
+    if task.vault is None:
+        return []
+    people, _damaged = person_notes.read_all(task.vault)
+    paths: list[str] = []
+    for person in people.values():
+        for delivery in person.deliveries:
+            if delivery.station == task.host:
+                paths += delivery.waiting
+    return paths
 
 
 def _mark_incomplete(result: TaskResult, omissions: list[str]) -> None:
@@ -116,4 +129,5 @@ def _iterate_row_limits(params: protocol.Options) -> Iterator[tuple[str, int]]:
     yield "receipts", limit * _RECEIPTS_PER_ROW
     yield "kept_files", limit * _KEPT_FILES_PER_ROW
     yield "installed_certificates", named_key_count
+    yield "_taken", limit * _KEPT_FILES_PER_ROW
     yield "public_keys", limit * _PUBLIC_KEYS_PER_ROW

@@ -14,6 +14,7 @@
     vault: "{{ lookup('keyops.lifecycle.vault', 'auditor', default=omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
     spool: true
+    _people: "{{ lookup('ansible.builtin.varnames', '^keyops_people$') | length > 0 }}"  # the list itself is not evaluated
   register: __keyops_audit_gathered
   ignore_unreachable: true
   failed_when: false

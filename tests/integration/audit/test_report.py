@@ -81,7 +81,9 @@ def test_drawn_in_every_window(opened: Browser, view: str) -> None:
 
 
 def _rows(opened: Browser, table: str) -> int:
-    return opened.run(f"[...document.querySelectorAll('#{table} tbody tr')].filter(row => !row.hidden).length")
+    """Count the visible rows, and a row of like findings once for each visible finding."""
+    rows = f"[...document.querySelectorAll('#{table} tbody tr')].filter(row => !row.hidden)"
+    return sum(opened.run(f"{rows}.map(row => row.querySelectorAll('li:not([hidden])').length || 1)"))
 
 
 def _choose(opened: Browser, table: str, name: str, value: str) -> None:
