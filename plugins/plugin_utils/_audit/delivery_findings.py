@@ -65,7 +65,7 @@ def _find_waiting(people: Iterable[Person], hosts: Sequence[HostSurvey]) -> Iter
     limit = times.format_time(times.now() - _WAITING_PERIOD)
     for person in people:
         for delivery in person.deliveries:
-            if delivery.updated > limit:
+            if delivery.is_in_progress or delivery.updated > limit:
                 continue
             for path in delivery.waiting:
                 if path not in taken.get(delivery.station, ()):

@@ -58,6 +58,7 @@ class OpenStep:
         person: The name of the recovery agent, or of the owner who has left.
         certificate: The certificate to revoke.
         is_host_trusted: False if the retired host was compromised, so that no run may contact it.
+        is_from_list: The playbook people has begun the step, and continues it.
     """
 
     task: Task
@@ -66,6 +67,7 @@ class OpenStep:
     person: str = ""
     certificate: Certificate | None = None
     is_host_trusted: bool = True
+    is_from_list: bool = False
 
 
 def find(vault: Vault, archives: Archives, hosts: Collection[str], agents: Mapping[str, str]) -> list[OpenStep]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import NextStepRow
@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import h
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unfinished_incidents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, is_plain
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep, Task
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -25,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 _MAX_NAMED_STEPS = 3
 _BY_HAND = "If no issuer of the inventory can, have the CA revoke it, and add -e keyops_revoked_by_hand=SERIAL"
+_REVOKE_ALL = f"Revoke each certificate. {_BY_HAND}"
 
 #: For each task, the problem and its remedy, most urgent first.
 _TEXTS = {
@@ -77,9 +79,26 @@ def find(
         if not agent.is_lost:
             agents[agent.agent_id] = agent.name
             agents[agent.signer_id] = agent.name
-    steps = unfinished_incidents.find(vault, survey.archives, hosts, agents)
+    steps = _mark_steps_from_list(vault, unfinished_incidents.find(vault, survey.archives, hosts, agents))
     spared = _find_spared_keys(vault, survey, steps, hosts, read_shared_keys)
     return [step for step in steps if step.task is not Task.REVOKE_RETIRED_KEY or step.key_id not in spared]
+
+
+def _mark_steps_from_list(vault: Vault, steps: list[OpenStep]) -> list[OpenStep]:
+    """Return the steps with ``is_from_list`` set. Only the playbook people knows a person's history and issuers."""
+    if not any(step.task in (Task.FINISH_DEPARTURE, Task.REVOKE_STOLEN_KEY) for step in steps):
+        return steps
+    people, _damaged = person_notes.read_all(vault)
+    key_ids: set[str] = set()
+    for person in people.values():
+        key_ids.update(revocation.key_id for revocation in person.revocations)
+
+    def is_from_list(step: OpenStep) -> bool:
+        if step.task is Task.FINISH_DEPARTURE:
+            return step.person in people and bool(people[step.person].left)
+        return step.task is Task.REVOKE_STOLEN_KEY and step.key_id in key_ids
+
+    return [replace(step, is_from_list=is_from_list(step)) for step in steps]
 
 
 def _find_spared_keys(
@@ -114,7 +133,7 @@ def recommend(steps: Iterable[OpenStep], hosts: Collection[str], inventory: Sequ
     for step in sorted(steps, key=lambda step: order.index(step.task)):
         run = _choose_run(step, hosts)
         value = "" if run.takes_several else run.value
-        groups.setdefault((step.task, value, *run.options), []).append(step)
+        groups.setdefault((step.task, run.playbook, value, *run.options), []).append(step)
 
     rows = []
     for group in groups.values():
@@ -128,10 +147,14 @@ def advise(steps: Sequence[OpenStep], hosts: Collection[str], inventory: Sequenc
     """Return the remedy and the command for steps of one task that a single run can finish."""
     first = steps[0]
     _problem, pattern = _TEXTS[first.task]
+    if first.is_from_list and len(steps) > 1:
+        pattern = _REVOKE_ALL
     remedy = _fill(pattern, first)
     run = _choose_run(first, hosts)
     if first.task is Task.REPLACE_AGENT:
         return offer(remedy, "replace_agent", agent=first.person), format_command(inventory, run.playbook)
+    if first.is_from_list:
+        return offer(remedy, "run", playbook=run.playbook), format_command(inventory, run.playbook)
 
     value = ",".join(dict.fromkeys(_choose_run(step, hosts).value for step in steps))
     options = {**run.options, "keyops_reason": "REASON"}
@@ -142,6 +165,8 @@ def advise(steps: Sequence[OpenStep], hosts: Collection[str], inventory: Sequenc
 
 def _choose_run(step: OpenStep, hosts: Collection[str]) -> _Run:
     """Return the run that finishes a step."""
+    if step.is_from_list:
+        return _Run("people")
     if step.task in (Task.REPLACE_STOLEN_KEY, Task.REVOKE_STOLEN_KEY):
         return _Run("compromise", "keyops_compromised_keys", step.key_id)
     if step.task is Task.REPLACE_AGENT:

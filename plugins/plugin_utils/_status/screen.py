@@ -189,7 +189,7 @@ def _describe_deliveries(summary: DeliveredSummary | None) -> _RawSections:
 def _format_delivered(row: DeliveredRow) -> str:
     kind = "signing" if row["signs"] else "encryption"
     state = _EXPIRY_TEXTS.get(row["state"], f"is {row['state'].upper()}").format(row["expires"][:10])
-    return f"{row['owner']}: the {kind} certificate {state}"
+    return f"the {kind} certificate of {row['owner']} {state}"
 
 
 def _count_certificates(summary: CertificateSummary) -> dict[str, int]:
