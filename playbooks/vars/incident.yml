@@ -12,5 +12,7 @@ __keyops_officer_vault: >-
 __keyops_all_issuers: >-
   {{ (__keyops_samples.issuers | map('extract', hostvars) | map(attribute='keyops_issuer', default={}) | list
       + __keyops_samples.issuers | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | select
+        | map('map', attribute='issuer', default={}) | map('list') | flatten(levels=1)
+      + __keyops_samples.issuers | map('extract', hostvars) | map(attribute='keyops_people_keys', default=[]) | select
         | map('map', attribute='issuer', default={}) | map('list') | flatten(levels=1))
      | select | unique }}

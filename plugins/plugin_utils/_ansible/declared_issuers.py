@@ -30,7 +30,7 @@ _NamedCa = tuple[CaAddress, bool]
 
 
 class DeclaredIssuers:
-    """The issuers of the kind ``authority`` in all hosts' ``keyops_issuer`` and ``keyops_keys``."""
+    """The issuers of the kind ``authority`` in all hosts' ``keyops_issuer`` and lists of keys."""
 
     def __init__(self, templar: Any, variables: Mapping[str, Any]) -> None:
         """Prepare to read the inventory of the task that has these variables."""
@@ -54,14 +54,14 @@ class DeclaredIssuers:
         return KeyLocation.parse(uri).store_identity in {KeyLocation.parse(key).store_identity for key in keys}
 
     def is_offline_host(self, host: str) -> bool:
-        """Return whether a host has an offline CA, and no other key or disk that needs it every day."""
+        """Return whether a host has an offline CA, and no other key, disk or person that needs it every day."""
         if host not in self._variables.get("groups", {}).get("all", ()):
             return False
         [(_name, variables, _own)] = iterate_host_variables([host], self._variables)
         scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
         try:
             items = scope.read_items("keyops_keys", ("key", "purpose", "usage"))
-            if scope.read_list("keyops_disks") or not all(map(_may_be_ca, items)):
+            if scope.read_list("keyops_disks") or variables.get("keyops_people") or not all(map(_may_be_ca, items)):
                 return False
         except OptionError:  # the host then fails as unreachable
             return False
@@ -92,13 +92,14 @@ class DeclaredIssuers:
     def _read(self, variables: Mapping[str, Any]) -> Iterator[_NamedCa]:
         """Yield the CAs that one host names. Its own tasks report what cannot be evaluated."""
         scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
-        try:
-            items = scope.read_list("keyops_keys")
-        except OptionError:
-            items = []
         issuers = [variables.get("keyops_issuer")]
-        if isinstance(items, list):
-            issuers += [item.get("issuer") for item in items if isinstance(item, Mapping)]
+        for name in ("keyops_keys", "keyops_people_keys"):
+            try:
+                items = scope.read_list(name)
+            except OptionError:
+                continue
+            if isinstance(items, list):
+                issuers += [item.get("issuer") for item in items if isinstance(item, Mapping)]
 
         for issuer in filter(None, issuers):
             try:

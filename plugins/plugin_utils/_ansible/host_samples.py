@@ -20,7 +20,7 @@ REQUEST = "__keyops_takes_samples"
 #: The variable in which a playbook has the samples.
 VARIABLE = "__keyops_samples"
 
-#: Stands for the part of keyops_keys that names issuers, since the rest usually differs between hosts.
+#: Stands for the parts of keyops_keys and keyops_people_keys that name issuers, since the rest differs between hosts.
 _ISSUERS_OF_KEYS = "issuers of keys"
 #: The variables that each sample covers.
 _SAMPLES = {
@@ -51,7 +51,8 @@ def select(hosts: Iterable[tuple[str, Mapping[str, object]]]) -> dict[str, list[
         keys = written.get("keyops_keys")
         if not keys:
             without_keys.append(host)
-        variables = {**written, _ISSUERS_OF_KEYS: _reduce_to_issuers(keys)}
+        issuers = [_reduce_to_issuers(keys), _reduce_to_issuers(written.get("keyops_people_keys"))]
+        variables = {**written, _ISSUERS_OF_KEYS: issuers}
         for name, covered in _SAMPLES.items():
             definition = _Definition(variables, covered)
             identity = frozenset(definition.written.items()) if definition.is_complete else host
@@ -61,7 +62,7 @@ def select(hosts: Iterable[tuple[str, Mapping[str, object]]]) -> dict[str, list[
 
 
 def _reduce_to_issuers(keys: object) -> object:
-    """Return the issuers in an unevaluated ``keyops_keys``. A template stays whole, because it may yield some."""
+    """Return the issuers in an unevaluated list of keys. A template stays whole, because it may yield some."""
     if not isinstance(keys, list):
         return keys
     issuers = [item.get("issuer") if isinstance(item, Mapping) else item for item in keys]

@@ -33,8 +33,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning imp
 
 _VARIABLE = "keyops_people_keys"
 _DEFAULT = ({"purpose": "smime_encryption"},)
-_OPTIONS = ("purpose", "usage", "algorithm", "issuer", "request")
-_REQUEST_OPTIONS = ("extended_key_usage", "extensions", "subject")
+OPTIONS = ("purpose", "usage", "algorithm", "issuer", "request")
+REQUEST_OPTIONS = ("extended_key_usage", "extensions", "subject")
 #: The list gives the commonName and the emailAddress.
 _PERSONAL_ATTRIBUTES = ("2.5.4.3", "1.2.840.113549.1.9.1")
 #: With these, whoever can edit the list could obtain the certificate of a server, or answer for the CA.
@@ -148,20 +148,20 @@ class _EntryCheck:
         nested = given.get("request", {})
         if not isinstance(nested, Mapping):
             raise OptionError("request: must be a dictionary of options")
-        unknown = [name for name in given if name not in (*_OPTIONS, *_REQUEST_OPTIONS)]
-        unknown += [name for name in nested if name not in _REQUEST_OPTIONS]
+        unknown = [name for name in given if name not in (*OPTIONS, *REQUEST_OPTIONS)]
+        unknown += [name for name in nested if name not in REQUEST_OPTIONS]
         if unknown:
             self.mistakes.append(
                 f"an entry cannot have {', '.join(map(format_option_name, unknown))}; its options are "
-                f"{', '.join(_OPTIONS)}, and those of request are {', '.join(_REQUEST_OPTIONS)}"
+                f"{', '.join(OPTIONS)}, and those of request are {', '.join(REQUEST_OPTIONS)}"
             )
         if not given.get("purpose") and not given.get("usage"):
             raise OptionError("purpose: it is missing; set it, for example to smime_encryption, or set usage")
 
         merged = {**given, **nested}
-        request = {name: merged[name] for name in _REQUEST_OPTIONS if merged.get(name) is not None}
+        request = {name: merged[name] for name in REQUEST_OPTIONS if merged.get(name) is not None}
         _check_subject(request.get("subject", {}))
-        options = {name: given[name] for name in _OPTIONS if name in given}
+        options = {name: given[name] for name in OPTIONS if name in given}
         return {**options, "request": request}
 
     def _validate_sample(self, options: Mapping[str, Any]) -> None:

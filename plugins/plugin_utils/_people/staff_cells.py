@@ -31,7 +31,7 @@ _MAX_VALUES = 50
 _FORMATTED_NUMBER = re.compile(r"\d+([.,]\d+)?e[+-]\d+|\d+[.,]\d+e\d+|\d+[.,]0{1,2}", re.IGNORECASE)
 _FORMULA_ERROR = re.compile(r"#(N/A|NV|NAME\?|[A-Z/0]+!|#+)")
 #: An address with a display name, as mail programs copy it.
-_NAMED_ADDRESS = re.compile(r"[^<>@;]*<([^<>]*)>")
+_NAMED_ADDRESS = re.compile(r"(?<![^,;\s])[^<>@;]{0,200}<([^<>]*)>|<([^<>]*)>")
 _ADDRESS_PREFIX = re.compile(r"^(mailto|smtp):", re.IGNORECASE)
 
 
@@ -62,7 +62,7 @@ def read_addresses(cell: object) -> tuple[str, ...]:
     """Return the distinct addresses, in the form that certificates have."""
     words = []
     for text in _read_texts("email", cell):
-        words += re.findall(r"[^,;|\s]+", _NAMED_ADDRESS.sub(r" \1 ", text))
+        words += re.findall(r"[^,;|\s]+", _NAMED_ADDRESS.sub(r" \1\2 ", text))
     _check_count("email", words)
 
     addresses = []

@@ -127,8 +127,10 @@ def validate(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, varia
         messages += map(variable_names.describe_unknown, variable_names.find_unknown(written, written))
         for key in _find_unarchived(Host(name, values, values.get)):
             messages.append(f"Not archived: {key}. {_UNARCHIVED_ADVICE}")
-    if not any(host.values["keyops_keys"] is not None or host.values["keyops_disks"] for host in checked):
-        raise InventoryMistake("No host has keyops_keys or keyops_disks. Check their spelling, and the option -i.")
+    if not any(host.has_work for host in checked):
+        raise InventoryMistake(
+            "No host has keyops_keys, keyops_disks or keyops_people. Check their spelling, and the option -i."
+        )
 
     cas = ca_checks.CaChecks(templar, checked, str(variables.get("playbook_dir", "")))
     for host in checked:

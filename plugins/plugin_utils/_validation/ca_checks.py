@@ -47,21 +47,11 @@ class CaChecks:
         """Add to a host's findings."""
         csrs = {item["key"]: item for item in host.items["csr"]}
         for item in host.items["key_certificate"]:
-            address = declared_cas.read_address(item["issuer"])
-            if address is None:
-                continue
-            if isinstance(item["issuer"]["authority"].get("host"), str):
-                host.findings.warnings += registry.load(item["issuer"]).warn_of_unknown_host(self._hosts)
-            obstacle = self._find_obstacle(address)
-            if obstacle:
-                host.findings.mistakes.append(f"the CA {address.key}: {obstacle}")
-            elif self._declared.find(address) is None:
-                host.findings.unchecked.append(
-                    f"the CA {address.key} on {address.host or 'the controller'}: no item that could be read declares "
-                    "it. Unless it is managed elsewhere, correct the issuer's host or key"
-                )
-            elif item["key"] in csrs:
+            address = self._check_issuer(item["issuer"], host.findings)
+            if address and item["key"] in csrs:
                 self._check_names(csrs[item["key"]], address, host.findings)
+        for issuer in host.people_issuers:
+            self._check_issuer(issuer, host.findings)
 
         if any(item.has_trust_files for item in host.declarations):
             needs_crls = any(item["crl_file"] for item in host.items["key_services"])
@@ -69,6 +59,25 @@ class CaChecks:
             if repr(lists) not in self._trust_findings:
                 self._trust_findings[repr(lists)] = self._check_trust(*lists)
             host.findings.extend(self._trust_findings[repr(lists)])
+
+    def _check_issuer(self, issuer: Any, findings: Findings) -> declared_cas.CaAddress | None:
+        """Check the CA that an issuer names, and return its address if it is declared and can issue."""
+        address = declared_cas.read_address(issuer)
+        if address is None:
+            return None
+        if isinstance(issuer["authority"].get("host"), str):
+            findings.warnings += registry.load(issuer).warn_of_unknown_host(self._hosts)
+        obstacle = self._find_obstacle(address)
+        if obstacle:
+            findings.mistakes.append(f"the CA {address.key}: {obstacle}")
+            return None
+        if self._declared.find(address) is None:
+            findings.unchecked.append(
+                f"the CA {address.key} on {address.host or 'the controller'}: no item that could be read declares "
+                "it. Unless it is managed elsewhere, correct the issuer's host or key"
+            )
+            return None
+        return address
 
     def _check_names(self, csr: Any, address: declared_cas.CaAddress | None, findings: Findings) -> None:
         """Compare a CSR's names with the constraints of each declared CA above it."""

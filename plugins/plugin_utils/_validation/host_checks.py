@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar, cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import own_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, validation
@@ -22,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import dec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, hsm_sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement, policy_loading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import item_checks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import item_checks, people_checks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.findings import Findings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.public_values import (
     PublicValues,
@@ -32,7 +33,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.publi
 )
 
 #: These variables have only public data, so their templates may read files.
-_PUBLIC_VARIABLES = ("keyops_policy", "keyops_recovery_groups", "keyops_trusted_roots", "keyops_crls")
+_PUBLIC_VARIABLES = (
+    "keyops_policy",
+    "keyops_recovery_groups",
+    "keyops_trusted_roots",
+    "keyops_crls",
+    people_checks.LIST,
+    people_checks.PASSWORDS_TO,
+)
 _FILE_LOOKUPS = ("file", "ansible.builtin.file", "keyops.lifecycle.agents")
 _OTHER_VARIABLES = (
     "keyops_keys",
@@ -41,6 +49,8 @@ _OTHER_VARIABLES = (
     "keyops_vault",
     "keyops_minimum_threshold",
     "keyops_strict",
+    people_checks.KEYS,
+    people_checks.PLAINTEXT_PAGES,
 )
 
 _Result = TypeVar("_Result")
@@ -54,6 +64,8 @@ class CheckedHost:
         values: Its evaluated variables, which may have gaps.
         declarations: The items of ``keyops_keys`` that could be read.
         items: Their valid options, by module.
+        people_usages: The usages of the keys that its people get, and that are to be archived.
+        people_issuers: The issuers of its people's keys.
     """
 
     name: str
@@ -61,6 +73,14 @@ class CheckedHost:
     findings: Findings = field(default_factory=Findings)
     declarations: list[Declaration] = field(default_factory=list)
     items: dict[str, list[Any]] = field(default_factory=lambda: defaultdict(list))
+    people_usages: set[str] = field(default_factory=set)
+    people_issuers: list[Any] = field(default_factory=list)
+
+    @property
+    def has_work(self) -> bool:
+        """Whether the host declares keys, disks or people."""
+        has_lists = self.values["keyops_keys"] is not None or self.values[people_checks.LIST] is not None
+        return has_lists or bool(self.values["keyops_disks"])
 
 
 class HostChecks:
@@ -72,6 +92,7 @@ class HostChecks:
         self._with_files = PublicValues(templar, task_variables, _FILE_LOOKUPS)
         self._without_lookups = PublicValues(templar, task_variables)
         self._playbook_dir = str(task_variables.get("playbook_dir", ""))
+        self._host_names = tuple(task_variables.get("groups", {}).get("all", ()))
         self._results: dict[tuple[object, str], Any] = {}
 
     def check(self, name: str, variables: Mapping[str, Any]) -> CheckedHost:
@@ -93,7 +114,8 @@ class HostChecks:
         self._check_items(host, policy)
         _check_paths(host)
         _check_archiving(host, policy)
-        usages = sorted({str(item.usage) for item in host.declarations if item.is_archived})
+        self._check_people(host, policy)
+        usages = sorted({str(item.usage) for item in host.declarations if item.is_archived} | host.people_usages)
         groups = known["keyops_recovery_groups"]
         if groups and "keyops_minimum_threshold" not in incomplete:
             host.findings.extend(
@@ -127,6 +149,28 @@ class HostChecks:
                 for module, items in checked.items.items():
                     host.items[module] += items
 
+    def _check_people(self, host: CheckedHost, policy: object) -> None:
+        values = host.values
+        if values[people_checks.LIST] is None:
+            return
+        host.findings.extend(self._run_once(self._check_list, values[people_checks.LIST]))
+        pages = (values[people_checks.PASSWORDS_TO], values[people_checks.PLAINTEXT_PAGES])
+        host.findings.extend(self._run_once(people_checks.check_pages, *pages))
+        checked = self._run_once(
+            people_checks.check_entries, values[people_checks.KEYS], values["keyops_issuer"], policy, self._playbook_dir
+        )
+        host.findings.extend(checked.findings)
+        host.people_usages = {entry.usage for entry in checked.entries if entry.usage in NONSIGNING}
+        host.people_issuers = checked.issuers
+
+        # Without keyops_strict, a play or -e may define them.
+        messages = host.findings.mistakes if typed.is_true(values["keyops_strict"]) else host.findings.warnings
+        needed = ("keyops_vault", "keyops_recovery_groups") if host.people_usages else ("keyops_vault",)
+        messages += [f"{people_checks.LIST}: it needs {name}; set that" for name in needed if not values[name]]
+
+    def _check_list(self, source: object) -> Findings:
+        return people_checks.check_list(source, self._host_names)
+
     def _check_vault(self, vault: object) -> Findings:
         findings = Findings()
         if not vault:
@@ -143,7 +187,8 @@ class HostChecks:
 def _report_gaps(host: CheckedHost) -> set[str]:
     """Report what could not be evaluated, and return the names of those variables."""
     # A play or -e may define what the inventory leaves undefined.
-    is_provisioned = host.name != "localhost" and (host.values["keyops_keys"] or host.values["keyops_disks"])
+    declared = (host.values["keyops_keys"], host.values["keyops_disks"], host.values[people_checks.LIST])
+    is_provisioned = host.name != "localhost" and any(declared)
     is_strict = is_provisioned and typed.is_true(host.values["keyops_strict"])
     refused = ("invalid", "undefined") if is_strict else ("invalid",)
     incomplete = set()

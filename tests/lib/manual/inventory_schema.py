@@ -22,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import d
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import key_entries
 
 Schema = dict[str, Any]
 #: An option of an argument spec or of a documentation fragment.
@@ -69,6 +70,7 @@ def build(variables: Mapping[str, Option], get_key_spec: Callable[[str], Option]
         "$defs": {
             "template": {"type": "string", "pattern": r"\{\{|\{%|^\s*\$ANSIBLE_VAULT;"},
             "key": _build_key(get_key_spec),
+            "people_key": _build_people_key(),
             "issuer": _build_issuer(),
             "vault": _build_vault(),
             "group": {"properties": group},
@@ -83,6 +85,9 @@ def _convert_variable(name: str, option: Option) -> Schema:
     if name in ("keyops_keys", "keyops_certify_keys"):
         items = {"anyOf": [{"$ref": "#/$defs/key"}, _TEMPLATE]}
         return {**description, "anyOf": [{"type": "array", "items": items}, _TEMPLATE]}
+    if name == "keyops_people_keys":
+        entries = {"anyOf": [{"$ref": "#/$defs/people_key"}, _TEMPLATE]}
+        return {**description, "anyOf": [{"type": "array", "items": entries}, _TEMPLATE]}
     if name == "keyops_issuer":
         return {**description, "allOf": [_ISSUER]}
     if name == "keyops_recovery_groups":
@@ -119,6 +124,16 @@ def _build_key(get_key_spec: Callable[[str], Option]) -> Schema:
     }
     properties["request"] = _convert(request, csr_documentation)
     return {"type": "object", "required": ["key"], "properties": properties, "additionalProperties": False}
+
+
+def _build_people_key() -> Schema:
+    """Return the schema of an entry of ``keyops_people_keys``, which has some of the options of an item."""
+    names = (*key_entries.OPTIONS, *key_entries.REQUEST_OPTIONS)
+    properties: Schema = {name: {"$ref": f"#/$defs/key/properties/{name}"} for name in names}
+    of_request = {name: properties[name] for name in key_entries.REQUEST_OPTIONS}
+    request = {"type": "object", "properties": of_request, "additionalProperties": False}
+    properties["request"] = {"anyOf": [request, _TEMPLATE]}
+    return {"type": "object", "properties": properties, "additionalProperties": False}
 
 
 def _build_vault() -> Schema:

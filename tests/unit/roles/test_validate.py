@@ -120,3 +120,29 @@ def test_members_are_compared_with_the_declared_ca(repository: Path) -> None:
     assert [line.partition(":")[0] for line in mistakes] == ["bad", "bad"], mistakes
     assert "do not permit a.example.org" in mistakes[0]
     assert "keyops_trusted_roots[0]" in mistakes[1]
+
+
+def test_a_station_alone_is_checked_with_its_list_entries_and_help_desk(repository: Path) -> None:
+    shutil.rmtree(repository / "inventory")
+    (repository / "inventory").mkdir()
+    (repository / "staff.csv").write_text("id,name,email,left\n1,A,a@example.com,1/2/2024\n2,B,b\n3,C,c@example.com\n")
+    unknown_issuer = {"purpose": "smime_signing", "issuer": "{{ lookup('env', 'ISSUER') }}"}
+    valid = {
+        "keyops_people": [{"id": "1", "name": "A", "email": "a@example.com"}],
+        "keyops_people_keys": [{"purpose": "smime_encryption"}, unknown_issuer],
+        "keyops_people_plaintext_pages": True,
+        "keyops_issuer": {"authority": {"host": "ca", "key": "/ca.key", "certificate": "/ca.pem"}},
+    }
+    invalid = {
+        "keyops_people": "staff.csv",
+        "keyops_people_keys": [{"purpose": "smime_encryption"}, {**unknown_issuer, "algorithm": "x25519"}],
+        "keyops_people_passwords_to": "helpdesk.pem",
+    }
+    hosts = {"good": valid, "bad": invalid, "typo": {**valid, "keyops_issuer": {"pki": {"rol": "mail"}}}}
+    (repository / "inventory/hosts.yml").write_text(yaml.safe_dump({"all": {"hosts": hosts}}))
+    mistakes, unchecked = validate(repository)
+    for message in ("line 2 (id 1): left", "line 3 (id 2): email", "helpdesk.pem", "[0]: it has no issuer", "x25519"):
+        assert any(line.startswith("bad: ") and message in line for line in mistakes), (message, mistakes)
+    assert {line.partition(":")[0] for line in mistakes} == {"bad", "typo"}, mistakes
+    assert "keyops_people_keys[1].issuer: it needs the lookup env" in unchecked
+    assert "good: the CA /ca.key on ca: no item" in unchecked

@@ -75,6 +75,7 @@ def test_the_sample_of_the_vault_covers_the_separate_logins() -> None:
         ({"keyops_keys": [{"key": "/a", "issuer": "{{ ca }}"}, "{{ more }}"]}, ["one", "three"]),
         ({"keyops_keys": "{{ more }}"}, ["one", "three"]),
         ({"keyops_issuer": {"kind": "acme"}}, ["one", "three"]),
+        ({"keyops_people_keys": [{"issuer": {"kind": "acme"}}]}, ["one", "three"]),
         ({"ca": {"kind": "acme"}}, ["one", "three"]),
     ],
 )

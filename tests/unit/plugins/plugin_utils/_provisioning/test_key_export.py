@@ -190,6 +190,13 @@ def test_the_signing_register_knows_the_usage_better(host: story.Machine, scene:
     assert host.calls[-1] == "facts"
 
 
+def test_the_rule_once_lets_no_signing_key_into_a_file(host: story.Machine, scene: story.Scene) -> None:
+    scene.generate(host, "sign.key", "signature")
+    with pytest.raises(_errors.SigningUsageRefused):
+        host.run("key_export", exports=[item(host, "sign.key")], policy={"usages": {"signature": {"export": "once"}}})
+    assert not (host.folder / "a.p12").exists()
+
+
 def ec() -> dict:
     return {"usage": "key_agreement", "algorithm": "ec-p256"}
 
