@@ -49,7 +49,7 @@ def read_id(cell: object) -> str:
     if _FORMATTED_NUMBER.fullmatch(text):
         raise OptionError(f"id: a spreadsheet has turned it into {text}; format the column as text, and enter it again")
     if "," in text or not text.isprintable() or len(text.encode()) > _MAX_ID_BYTES:
-        raise OptionError(f"id: it must have at most {_MAX_ID_BYTES} bytes, and no comma or invisible character")
+        raise OptionError(f"id: {text!r} must have at most {_MAX_ID_BYTES} bytes, and no comma or invisible character")
     return text
 
 

@@ -10,11 +10,18 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SELF_SIGNED
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CheckContext
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import help_desk, key_entries, staff_list
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
+    help_desk,
+    identities,
+    key_entries,
+    staff_list,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.key_entries import KeyEntry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.findings import Findings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.public_values import has_gaps, is_gap
@@ -45,7 +52,10 @@ def check_list(source: object, hosts: Collection[str]) -> Findings:
         staff = staff_list.read(source)
         findings.mistakes += [mistake.message for mistake in staff.mistakes]
         findings.warnings += staff.warnings
-        # CONFLICTS
+        conflicts = identities.find_conflicts(staff.rows, People({}), hosts, times.now().date())
+        for row in staff.rows:
+            if row.normalized_id in conflicts:
+                findings.mistakes.append(f"{LIST} (id {row.id}): {conflicts[row.normalized_id]}")
     return findings
 
 

@@ -17,7 +17,8 @@ NOT_SET = """
     accept_new_vault accept_rollback audit_expiring_within compromised_certificate compromised_host compromised_keys
     decision_passphrase departed_owner deposit_file deposit_passphrase deposit_receipt deposits
     destruction_certificate dismiss_bans duty expires_in former_host group import_report known_log_problems
-    known_lost_heads predecessor proof_sample rebuilt recipient_file recover_into recover_keys request_destination
+    known_lost_heads people_departures people_dir people_lost_device people_new_device people_passwords_to
+    people_resend predecessor proof_sample rebuilt recipient_file recover_into recover_keys request_destination
     request_file returned revoke_first revoked_by_hand rotate_before vault_copy wheels write_off
 """
 #: A blank is a valid value.
@@ -38,16 +39,16 @@ NAMED = """
     depositor_certificate destroyer_vault disks efs efs_packages expected_heads expected_owner exports freeze_id
     has_tokens host hosts import_dir import_list key_id key_owner keys log_signing_certificates lost_agent
     migrate_destination migrate_source minimum_threshold new_agents new_threshold officer_vault on_refusal
-    package_index packages post_quantum prover purpose reason recipient recovery_groups remove_delivered report_dir
-    request_disk request_id request_key_ids request_keys request_places requester_certificate requester_key
-    requester_passphrase requester_pin rotate_ahead rotate_keep rotate_key_ids rotate_only rotation_certify
-    rotation_notify schedule_ansible_playbook schedule_config_dir schedule_cron_dir schedule_jobs
-    schedule_library_dir schedule_log_dir schedule_metrics_dir schedule_packages schedule_python schedule_start
-    schedule_state_dir schedule_units_dir schedule_user schedule_with serial settling_time spared_keys strict
-    successor_file system_python testing_ca testing_dir token_libraries token_packages token_python tokens
-    trusted_roots vault vault_admin vault_agents vault_audit vault_audit_file vault_auth_mount vault_bound_cidrs
-    vault_duties vault_of vault_pki_roles vault_prefix vault_removed_agents vault_renewing vault_secret_id_ttl
-    vault_token_max_ttl vault_token_ttl
+    package_index packages people people_keep_valid people_keys people_plaintext_pages post_quantum prover purpose
+    reason recipient recovery_groups remove_delivered report_dir request_disk request_id request_key_ids request_keys
+    request_places requester_certificate requester_key requester_passphrase requester_pin rotate_ahead rotate_keep
+    rotate_key_ids rotate_only rotation_certify rotation_notify schedule_ansible_playbook schedule_config_dir
+    schedule_cron_dir schedule_jobs schedule_library_dir schedule_log_dir schedule_metrics_dir schedule_packages
+    schedule_python schedule_start schedule_state_dir schedule_units_dir schedule_user schedule_with serial
+    settling_time spared_keys strict successor_file system_python testing_ca testing_dir token_libraries
+    token_packages token_python tokens trusted_roots vault vault_admin vault_agents vault_audit vault_audit_file
+    vault_auth_mount vault_bound_cidrs vault_duties vault_of vault_pki_roles vault_prefix vault_removed_agents
+    vault_renewing vault_secret_id_ttl vault_token_max_ttl vault_token_ttl
 """
 
 

@@ -125,7 +125,8 @@ def test_members_are_compared_with_the_declared_ca(repository: Path) -> None:
 def test_a_station_alone_is_checked_with_its_list_entries_and_help_desk(repository: Path) -> None:
     shutil.rmtree(repository / "inventory")
     (repository / "inventory").mkdir()
-    (repository / "staff.csv").write_text("id,name,email,left\n1,A,a@example.com,1/2/2024\n2,B,b\n3,C,c@example.com\n")
+    rows = ["id,name,email,left", "1,A,a@example.com,1/2/2024", "2,B,b", "3,C,c@example.com", "03,C,c@example.com"]
+    (repository / "staff.csv").write_text("\n".join(rows))
     unknown_issuer = {"purpose": "smime_signing", "issuer": "{{ lookup('env', 'ISSUER') }}"}
     valid = {
         "keyops_people": [{"id": "1", "name": "A", "email": "a@example.com"}],
@@ -143,6 +144,7 @@ def test_a_station_alone_is_checked_with_its_list_entries_and_help_desk(reposito
     mistakes, unchecked = validate(repository)
     for message in ("line 2 (id 1): left", "line 3 (id 2): email", "helpdesk.pem", "[0]: it has no issuer", "x25519"):
         assert any(line.startswith("bad: ") and message in line for line in mistakes), (message, mistakes)
+    assert any("(id 03): c@example.com is also the address of the id 3" in line for line in mistakes), mistakes
     assert {line.partition(":")[0] for line in mistakes} == {"bad", "typo"}, mistakes
     assert "keyops_people_keys[1].issuer: it needs the lookup env" in unchecked
     assert "good: the CA /ca.key on ca: no item" in unchecked

@@ -131,7 +131,7 @@ def test_a_policy_refuses_an_entry(entry: dict, policy: object, message: str) ->
 
 
 def test_once_allows_a_signing_entry_and_an_unenforced_rule_warns() -> None:
-    policy = {"extends": "cabf-smime", **build_policy("signature", "once")}
+    policy = {"extends": "cabf-smime", **build_policy("signature", "Once")}
     assert key_entries.read([MAIL, SIGNING], "self_signed", policy)[1] == []
     policy = build_policy("signature", {"value": "never", "enforce": False})
     [warning] = key_entries.read([SIGNING], "self_signed", policy)[1]

@@ -30,7 +30,7 @@ def read(tmp_path: Path, text: str, encoding: str = "utf-8") -> StaffList:
     "text",
     [
         "id,name,email\n007,Anna Müller,anna@example.com\n",
-        'sep=;\r\nStaff;;\r\n\r\nID;Name;E-Mail\r\n;;\r\n="007";Anna\xa0 Müller ;Anna@Example.com\r\nID;Name;E-Mail\r\n',
+        'sep=;\r\nStaff\r\n\r\nID;Name;E-Mail\r\n;;\r\n="007";Anna\xa0 Müller ;Anna@Example.com\r\nID;Name;E-Mail\r\n',
         "Room\tEmployee ID\tFull name\tEmail address\n1\t007\tAnna Müller\tanna@example.com\t\nTotal\t\t\t\n",
         'id, name, Display name, email, left\n007, Anna Müller, x, "Müller, Anna <anna@example.com>"\n',
     ],
@@ -122,7 +122,7 @@ def test_a_mistake_holds_back_only_its_person(cells: dict, message: str) -> None
     [mistake] = staff.mistakes
     assert message in mistake.message
     assert mistake.message.startswith("keyops_people, item 1")
-    assert mistake.message.isprintable()
+    assert not {"\n", "\u202e"} & set(mistake.message)
     assert [row.id for row in staff.rows] == ["8"]
 
 

@@ -165,13 +165,16 @@ def test_what_the_vault_knows_to_sign_or_froze_goes_nowhere(host: story.Machine,
     assert [event[:2] for event in events(host)[-1:]] == [("export", "refused")]
 
 
+@pytest.mark.parametrize("rule", ["token", "once"])
 @pytest.mark.parametrize("entry", ["certificate_signing", "spoiled"])
-def test_the_signing_register_knows_the_usage_better(host: story.Machine, scene: story.Scene, entry: str) -> None:
+def test_the_signing_register_knows_the_usage_better(
+    host: story.Machine, scene: story.Scene, entry: str, rule: str
+) -> None:
     """A key that the register has as a CA's, and that the host says is for logging in."""
     key_id = scene.generate(host, "ca.key", "certificate_signing")
     card = "pkcs11:token=card;object=login?module-path=/usr/lib/p11.so"
     asked = {"dest": card, "format": "token", "keys": [{"key": str(host.folder / "ca.key")}]}
-    policy = {"usages": {usage: {"export": "token"} for usage in ("authentication", "certificate_signing")}}
+    policy = {"usages": {usage: {"export": rule} for usage in ("authentication", "certificate_signing")}}
 
     def lie(step: str, results: list, relay: object) -> tuple:
         if step == "facts" and entry != "spoiled":
