@@ -81,7 +81,9 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
     if task.step == protocol.CLOSE.name:
         return _mark_recorded(state_dir, task.read_relay(protocol.CLOSE)["told"])
 
-    request = task.read_relay(protocol.EXPORT) or protocol.ExportRequest(signing=[])  # FACTS has the same relay
+    request = protocol.ExportRequest(signing=[])
+    if task.relay:
+        request = task.read_relay(protocol.EXPORT)  # FACTS has the same relay
     failures = ExportFailures(task.params["exports"], request.get("skipped", ()))
     specs = export_options.read_specs(task.params["exports"], failures)
     exports, warnings = export_sources.read_exports(specs, request, state_dir, task.presumes_keys, failures)

@@ -139,7 +139,8 @@ def _export(task: ControllerTask[protocol.Options], owners: Mapping[str, str]) -
         if items and len(failures.errors) == len(items):
             reply = HostReply(False, [], {"untold": []}, {"changed": False})
         else:
-            reply = task.call(protocol.EXPORT, {**request, "skipped": sorted(failures.errors)})  # 3
+            request["skipped"] = sorted(failures.errors)
+            reply = task.call(protocol.EXPORT, request)  # 3
             failed_exports.add_reported(failures, reply.relay, len(items))
 
     finished = [item for position, item in enumerate(items) if position not in failures]
@@ -207,7 +208,9 @@ def _list_keys(
 ) -> list[protocol.FactsRow]:
     """Ask the host for the keys of the exports that have not failed."""
     export_count = len(task.params["exports"])
-    reply = task.call(protocol.FACTS, {**request, "skipped": sorted(failures.errors)})
+    reply = task.call(
+        protocol.FACTS, protocol.ExportRequest(signing=request["signing"], skipped=sorted(failures.errors))
+    )
     failed_exports.add_reported(failures, reply.relay, export_count)
     return _read_facts(reply, export_count)
 
