@@ -122,7 +122,8 @@ def check_address_book(step: Transition) -> Iterator[str]:
         for purpose, certificate in latest.items():
             name = published.pop(certificate, None)
             detail = f"{purpose} of {employee.id}"
-            if deliveries.is_usable(step.after, certificate, now) and not _has_left(step, employee):
+            is_ended = _has_left(step, employee) or _has_passed_on(step, employee, certificate)
+            if deliveries.is_usable(step.after, certificate, now) and not is_ended:
                 is_optional = not employee.is_listed or purpose not in staff.purposes or employee.is_dismissed
                 require(name or is_optional, "people: address book", f"it lacks {detail}")
                 require(not name or name.startswith(f"{employee.id}_"), "people: address book", f"{name} is {detail}")
@@ -131,6 +132,13 @@ def check_address_book(step: Transition) -> Iterator[str]:
                 require(not name, "people: address book", f"it still has {detail}")
                 yield "people: the address book lacks an ended certificate"
     require(not published, "people: address book", f"nobody has the keys of {list(published.values())}")
+
+
+def _has_passed_on(step: Transition, employee: Employee, certificate: x509.Certificate) -> bool:
+    """Return whether an address in a certificate now belongs to another person."""
+    _name, addresses = deliveries.read_identity(certificate)
+    others = [other for other in step.world.staff.employees.values() if other is not employee]
+    return any(addresses.intersection(other.addresses) and not _has_left(step, other) for other in others)
 
 
 def check_ended_files_are_withdrawn(step: Transition) -> Iterator[str]:
