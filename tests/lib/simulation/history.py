@@ -29,6 +29,8 @@ from simulation.steps import STEPS
 #: Each history has these subjects, and each other one with this probability.
 _PERMANENT_SUBJECTS = ("routine",)
 _SUBJECT_PROBABILITY = 0.55
+#: The factor for the weights of the steps that have the subject of the start.
+_EMPHASIS = 2
 #: A file system in memory makes the product's many calls of fsync cheap.
 _MEMORY = "/dev/shm"
 
@@ -67,6 +69,9 @@ def draw(seed: str, length: int, parent: Path | None = None) -> Result:
     weights = {name: step.weight for name, step in STEPS.items() if step.subject in (*chosen, *_PERMANENT_SUBJECTS)}
     for name in start.favoured_steps:
         weights[name] = STEPS[name].weight
+    for name, step in STEPS.items():
+        if step.subject == start.subject:
+            weights[name] = step.weight * _EMPHASIS
 
     def take_steps(simulation: Simulation, result: Result) -> None:
         prepare(simulation, start, chance, result)

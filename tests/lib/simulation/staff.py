@@ -28,13 +28,15 @@ class Order:
 
     Attributes:
         earlier: The IDs of the keys in the files that the person had taken when it was first run.
-        has_delivered: Whether a file with new keys was written for it.
+        has_delivered: Whether a file with new keys was released for it.
+        has_history: Whether the file with the old keys was.
     """
 
     kind: str
     reason: str
     earlier: frozenset[str]
     has_delivered: bool = False
+    has_history: bool = False
 
 
 @dataclass(eq=False)

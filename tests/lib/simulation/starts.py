@@ -21,6 +21,7 @@ class Start:
         favoured_steps: The steps that are dangerous in this state. Each is tried once, in random order, before other
             steps can end the state. They can be drawn again later, even if the history leaves out their subjects.
         omitted_fleet_choices: The choices of ``fleet`` that would prevent the state. The others are drawn as usual.
+        subject: The subject whose steps are drawn more often than usual, and never left out.
         needs_tokens: Whether the history starts from scratch instead on a machine without SoftHSM2.
     """
 
@@ -28,6 +29,7 @@ class Start:
     commands: tuple[str, ...] = ()
     favoured_steps: tuple[str, ...] = ()
     omitted_fleet_choices: tuple[str, ...] = ()
+    subject: str | None = None
     needs_tokens: bool = False
 
 
@@ -186,10 +188,10 @@ PEOPLE = Start(
     "people",
     commands=("add_station",),
     favoured_steps=(
-        *("join_staff", "renew_people", "marry", "leave_staff", "return_to_staff", "drop_row", "restore_row"),
-        *("resend", "new_device", "lost_device", "repeat_order", "steal_delivered_key", "dismiss_at_once"),
-        *("take_files", "take_files", "take_files", "pass_address", "rebuild_station"),
+        *("renew_people", "marry", "leave_staff", "resend", "new_device", "lost_device"),
+        *("take_files", "take_files"),
     ),
+    subject="staff",
     omitted_fleet_choices=("post_quantum",),
 )
 

@@ -15,7 +15,7 @@ from simulation import parcels, pki
 from simulation.checks.transition import Transition, require
 from simulation.ledger import State
 from simulation.parcels import Parcel
-from simulation.staff import ENCRYPTION, RESEND, SIGNING, Employee
+from simulation.staff import ENCRYPTION, RESEND, SIGNING, Employee, Order
 
 #: A certificate of 90 days is due in its last third. One day more allows for the product's rounding.
 _DUE = datetime.timedelta(days=31)
@@ -49,6 +49,15 @@ def is_usable(state: State, certificate: x509.Certificate, until: datetime.datet
     is_ended = state.vault.has(f"freezes/ban/{key_id}") or state.vault.has(f"freezes/departed/{key_id}")
     is_revoked = certificate.serial_number in state.ever_revoked
     return certificate.not_valid_after_utc > until and not is_ended and not is_revoked
+
+
+def is_unconfirmed(state: State, parcel: Parcel) -> bool:
+    """Return whether a kill has hidden the release of a file from the vault, or has delayed its withdrawal."""
+    note = parcels.read_notes(state.vault.objects).get(parcel.person_id)
+    for delivery in note["deliveries"] if note else ():
+        if delivery["file"].endswith(f"/{parcel.name}"):
+            return delivery["stage"] == "written" or (delivery["is_withdrawn"] and delivery["stage"] != "taken")
+    return False
 
 
 def find_latest(candidates: list[Parcel]) -> dict[str, x509.Certificate]:
@@ -137,9 +146,13 @@ def check_histories_are_complete(step: Transition) -> Iterator[str]:
         if not parcel.is_history:
             continue
         employee = step.world.staff.employees[parcel.person_id]
-        orders = [order for order in employee.orders if order.kind != RESEND]
-        require(orders, "people: no cause", f"nobody has ordered {parcel.name}")
-        order = next((order for order in orders if order.reason == step.run.variables.get("keyops_reason")), orders[0])
+        orders = [order for order in _list_stored_orders(step, employee) if order.kind != RESEND]
+        earlier = [other for other in list_parcels(step.before, employee) if other.is_history]
+        may_be_lost = step.ledger.has_unmerged_rollback or any(is_unconfirmed(step.after, other) for other in earlier)
+        is_ordered = orders and (may_be_lost or not orders[-1].has_history)
+        require(is_ordered, "people: no cause", f"nobody has ordered {parcel.name}")
+        order = orders[-1]
+        order.has_history = True
 
         wanted = set(order.earlier)
         for key_id, records in step.after.vault.records.items():
@@ -159,6 +172,13 @@ def check_histories_are_complete(step: Transition) -> Iterator[str]:
             yield f"people: a history has {'an earlier' if key_id in order.earlier else 'an imported'} key"
 
 
+def _list_stored_orders(step: Transition, employee: Employee) -> list[Order]:
+    """Return the orders that have reached the vault, in that order."""
+    by_reason = {order.reason: order for order in employee.orders}
+    note = parcels.read_notes(step.after.vault.objects)[employee.id]
+    return [by_reason[order["reason"]] for order in note["orders"]]
+
+
 def _is_obstructed(step: Transition, key_id: str) -> bool:
     vault = step.after.vault
     return vault.has(f"freezes/{key_id}/") or not vault.can_open(key_id, step.world.office.list_current())
@@ -173,9 +193,7 @@ def check_deliveries_have_a_cause(step: Transition) -> Iterator[str]:
         employee = step.world.staff.employees[parcel.person_id]
         require(not employee.has_left(now), "people: no cause", f"{parcel.name} is for somebody who has left")
 
-        note = parcels.read_notes(step.after.vault.objects).get(employee.id, {})
-        stored = [order["reason"] for order in note.get("orders", ())]
-        orders = [order for order in employee.orders if order.reason in stored and not order.has_delivered]
+        orders = [order for order in _list_stored_orders(step, employee) if not order.has_delivered]
         for order in orders:
             order.has_delivered = True
         if orders:
@@ -185,6 +203,7 @@ def check_deliveries_have_a_cause(step: Transition) -> Iterator[str]:
         others = [other for other in list_new_parcels(step) if other.person_id == employee.id and not other.is_history]
         is_needed = list_lacking(step, step.before, employee, now + _DUE) and len(others) == 1
         is_excused = step.ledger.has_unmerged_rollback or _is_ca_ending(step) or _was_dismissed(step, employee)
+        is_excused |= any(is_unconfirmed(step.before, other) for other in list_parcels(step.before, employee)[-1:])
         require(is_needed or is_excused, "people: no cause", f"{employee.id} did not need {parcel.name}")
         yield "people: a delivery is needed"
 

@@ -11,10 +11,13 @@ from pathlib import Path
 
 from cryptography import x509
 
-from simulation import pki
+from simulation import parcels, pki
 from simulation.checks import deliveries, departures
 from simulation.checks.transition import Transition, require
-from simulation.staff import LOST_DEVICE, Employee, Order
+from simulation.staff import LOST_DEVICE, RESEND, Employee, Order
+
+#: The warning for an order that starts nothing, because an earlier one of its kind is unfinished.
+_CONTINUED = "this run continues the unfinished order"
 
 
 def _is_complete(step: Transition) -> bool:
@@ -33,9 +36,22 @@ def check_station_keeps_no_keys(step: Transition) -> Iterator[str]:
         return
     staff = step.world.staff
     left = [copy.path for copy in step.after.copies if copy.host is staff.station]
+    for directory in _list_incomplete_histories(step):
+        left = [path for path in left if not path.startswith(directory)]
     left += [path for path in step.after.parcels if Path(path) not in staff.list_waiting("files")]
     require(not left, "people: left on the station", str(left))
     yield "people: no key file stays on the station"
+
+
+def _list_incomplete_histories(step: Transition) -> Iterator[str]:
+    """Yield the working directory of each history that still lacks a key, such as one of another owner."""
+    for note in parcels.read_notes(step.after.vault.objects).values():
+        for delivery in note["deliveries"]:
+            directory = str(step.world.staff.work_directory / delivery["token"])
+            present = {copy.key.key_id for copy in step.after.copies if copy.path.startswith(directory)}
+            is_complete = present.issuperset(key["key_id"] for key in delivery["keys"])
+            if delivery["cause"] == "history" and not delivery["is_withdrawn"] and not is_complete:
+                yield directory
 
 
 def check_everyone_has_keys(step: Transition) -> Iterator[str]:
@@ -65,7 +81,7 @@ def check_ended_keys_are_revoked(step: Transition) -> Iterator[str]:
                     _require_revoked(step, key_id, f"{employee.id} has left")
                     yield "people: a departure revokes a delivered key"
         for order in employee.orders:
-            if order.reason == step.run.variables.get("keyops_reason"):
+            if order.reason == step.run.variables.get("keyops_reason") and _CONTINUED not in step.outcome.screen:
                 yield from _check_order(step, order)
 
 
@@ -91,7 +107,10 @@ def check_revocations_have_a_cause(step: Transition) -> Iterator[str]:
     """Require that ``people`` revokes a key that a person has taken only for a departure, a ban or an order."""
     if step.run.playbook != "people":
         return
-    taken = {key_id: parcel for parcel in step.before.released if parcel.is_taken for key_id in parcel.keys}
+    taken = {}
+    for parcel in step.before.released:
+        if parcel.is_taken and not deliveries.is_unconfirmed(step.before, parcel):
+            taken.update(dict.fromkeys(parcel.keys, parcel))
     for key in step.ledger.keys.values():
         if not any(departures.was_revoked_by_run(step, serial) for serial in key.certificates):
             continue
@@ -117,14 +136,17 @@ def check_address_book(step: Transition) -> Iterator[str]:
 
     now = step.world.clock.now()
     for employee in staff.employees.values():
-        taken = [parcel for parcel in deliveries.list_parcels(step.after, employee) if parcel.is_taken]
-        latest = deliveries.find_latest(taken)
-        for purpose, certificate in latest.items():
+        released = deliveries.list_parcels(step.after, employee)
+        taken = [parcel for parcel in released if parcel.is_taken and not deliveries.is_unconfirmed(step.after, parcel)]
+        newest = deliveries.find_latest(released).values()
+        was_resent = any(order.kind == RESEND for order in employee.orders)
+        for purpose, certificate in deliveries.find_latest(taken).items():
             name = published.pop(certificate, None)
             detail = f"{purpose} of {employee.id}"
             is_ended = _has_left(step, employee) or _has_passed_on(step, employee, certificate)
             if deliveries.is_usable(step.after, certificate, now) and not is_ended:
                 is_optional = not employee.is_listed or purpose not in staff.purposes or employee.is_dismissed
+                is_optional |= was_resent and certificate not in newest  # it may never have arrived
                 require(name or is_optional, "people: address book", f"it lacks {detail}")
                 require(not name or name.startswith(f"{employee.id}_"), "people: address book", f"{name} is {detail}")
                 yield "people: the address book has a taken certificate"

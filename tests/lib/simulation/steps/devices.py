@@ -13,7 +13,7 @@ from simulation.runner import Manner, Simulation
 from simulation.staff import LOST_DEVICE, NEW_DEVICE, RESEND, Employee, Order
 from simulation.steps import agents
 from simulation.steps.registry import step
-from simulation.steps.staff import choose_employee, choose_night, get_staff, list_working, pass_night
+from simulation.steps.staff import choose_employee, choose_manner, choose_night, get_staff, list_working, pass_night
 
 
 def place_order(simulation: Simulation, employee: Employee, kind: str) -> Run:
@@ -41,7 +41,7 @@ def _order(simulation: Simulation, choices: Choices, kind: str) -> None:
     employee = choose_employee(choices, _list_supplied(simulation))
     is_approved = kind != RESEND and not choices.flag("unapproved", 0.25)
     is_second_disturbed = is_approved and choices.flag("second", 0.5)
-    manner = Manner.choose(choices, max_kill=70)
+    manner = choose_manner(simulation, choices)
 
     run = place_order(simulation, employee, kind)
     simulation.run(run, Manner() if is_second_disturbed else manner)
@@ -74,7 +74,7 @@ def repeat_order(simulation: Simulation, choices: Choices) -> None:
     employee = choose_employee(choices, [employee for employee in list_working(simulation) if employee.orders])
     order = choices.one("age", dict(enumerate(employee.orders[::-1][:2])))
     is_approved = choices.flag("approved", 0.5)
-    manner = Manner.choose(choices, max_kill=70)
+    manner = choose_manner(simulation, choices)
     if is_approved:
         agents.exchange_letters(simulation, rounds=1)
     simulation.run(_build_run(employee, order), manner)
@@ -86,7 +86,7 @@ def steal_delivered_key(simulation: Simulation, choices: Choices) -> None:
     employee = choose_employee(choices, _list_supplied(simulation))
     latest = deliveries.find_latest(deliveries.list_parcels(simulation.state, employee))
     certificate = choices.one("purpose", dict(sorted(latest.items())))
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
 
     key = next(key for key in simulation.ledger.keys.values() if certificate.serial_number in key.certificates)
     run = Run("compromise", {"keyops_compromised_keys": [key.key_id], "keyops_reason": "it is in a public backup"})
@@ -100,7 +100,7 @@ def dismiss_at_once(simulation: Simulation, choices: Choices) -> None:
     """Report a departure to ``compromise``, before the list has it."""
     supplied = _list_supplied(simulation)
     employee = choose_employee(choices, supplied if len(supplied) > 1 else [])
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
 
     employee.is_dismissed = employee.may_have_left = True
     run = Run("compromise", {"keyops_departed_owner": employee.id, "keyops_reason": "dismissed"})

@@ -10,6 +10,7 @@ import datetime
 
 from simulation import pki
 from simulation.choices import Choices, NotApplicable
+from simulation.faults import Fault
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.staff import ENCRYPTION, SIGNING, Employee, Staff
@@ -18,6 +19,9 @@ from simulation.steps.registry import step
 
 NIGHTLY = Run("people")
 _MAX_ROWS = 4
+#: About the number of durable writes in one delivery.
+_MAX_KILL = 70
+_MISTYPED_VAULT = Fault("typo", "vault")
 
 
 def get_staff(simulation: Simulation) -> Staff:
@@ -38,9 +42,16 @@ def choose_employee(choices: Choices, candidates: list[Employee]) -> Employee:
     return choices.one("person", {employee.id: employee for employee in candidates})
 
 
-def choose_night(choices: Choices) -> Manner | None:
+def choose_manner(simulation: Simulation, choices: Choices) -> Manner:
+    """Choose how a run of ``people`` goes. Without receipts, a station cannot tell a mistyped vault from a new one."""
+    manner = Manner.choose(choices, max_kill=_MAX_KILL)
+    has_receipts = any(get_staff(simulation).station.disk.glob("state/receipts/*"))
+    return Manner() if manner.fault == _MISTYPED_VAULT and not has_receipts else manner
+
+
+def choose_night(simulation: Simulation, choices: Choices) -> Manner | None:
     """Choose how the next run goes, or None if more happens before it."""
-    return None if choices.flag("later", 0.15) else Manner.choose(choices, max_kill=70)
+    return None if choices.flag("later", 0.15) else choose_manner(simulation, choices)
 
 
 def pass_night(simulation: Simulation, manner: Manner | None) -> None:
@@ -72,24 +83,24 @@ def add_station(simulation: Simulation, choices: Choices) -> None:
         staff.take()
 
 
-@step("staff", weight=4)
+@step("staff", weight=2)
 def people(simulation: Simulation, choices: Choices) -> None:
     """Make the world match the list."""
     get_staff(simulation)
-    simulation.run(NIGHTLY, Manner.choose(choices, max_kill=70))
+    simulation.run(NIGHTLY, choose_manner(simulation, choices))
 
 
-@step("staff", weight=4)
+@step("staff", weight=3)
 def renew_people(simulation: Simulation, choices: Choices) -> None:
     """Let time pass, until certificates are still valid, due or expired, and then run ``people``."""
     get_staff(simulation)
     days = choices.one("days", [8, 25, 65, 85, 100, 400])
-    manner = Manner.choose(choices, max_kill=70)
+    manner = choose_manner(simulation, choices)
     simulation.world.clock.advance(days=days)
     simulation.run(NIGHTLY, manner)
 
 
-@step("staff", weight=10)
+@step("staff", weight=6)
 def take_files(simulation: Simulation, choices: Choices) -> None:
     """Take everyone's files and pages from the station, or one person's, or only the files."""
     staff = get_staff(simulation)
@@ -98,7 +109,7 @@ def take_files(simulation: Simulation, choices: Choices) -> None:
         raise NotApplicable
     employee = choices.maybe("person", {name: staff.employees[name] for name in sorted(waiting_ids)}, 0.25)
     kinds = ("files",) if choices.flag("without_pages", 0.15) else ("files", "pages")
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
     staff.take(employee, kinds)
     pass_night(simulation, manner)
 
@@ -110,7 +121,7 @@ def join_staff(simulation: Simulation, choices: Choices) -> None:
     if len(list_working(simulation)) >= _MAX_ROWS:
         raise NotApplicable
     imported = choices.maybe("imported", ["own", "namesake"], 0.5)
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
 
     employee = staff.hire()
     if imported:
@@ -128,7 +139,7 @@ def marry(simulation: Simulation, choices: Choices) -> None:
     staff = get_staff(simulation)
     employee = choose_employee(choices, list_working(simulation))
     change = choices.one("change", ["name", "address", "both", "alias"])
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
     if change in ("name", "both"):
         employee.names.append(f"{employee.names[-1].split()[0]} {staff.invent_word('Family')}")
     if change in ("address", "both"):
@@ -144,7 +155,7 @@ def leave_staff(simulation: Simulation, choices: Choices) -> None:
     working = list_working(simulation)
     employee = choose_employee(choices, working if len(working) > 1 else [])
     days = choices.maybe("notice", [1, 20], 0.3) or 0
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
     employee.left = simulation.world.clock.now().date() + datetime.timedelta(days=days - 1)
     pass_night(simulation, manner)
 
@@ -154,7 +165,7 @@ def return_to_staff(simulation: Simulation, choices: Choices) -> None:
     """Clear a person's last day."""
     rows = get_staff(simulation).list_rows()
     employee = choose_employee(choices, [employee for employee in rows if employee.left and not employee.is_dismissed])
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
     employee.left = None
     pass_night(simulation, manner)
 
@@ -164,7 +175,7 @@ def drop_row(simulation: Simulation, choices: Choices) -> None:
     """Let a row vanish from the list."""
     working = list_working(simulation)
     employee = choose_employee(choices, working if len(working) > 1 else [])
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
     employee.is_listed = False
     pass_night(simulation, manner)
 
@@ -174,7 +185,7 @@ def restore_row(simulation: Simulation, choices: Choices) -> None:
     """Put a vanished row back."""
     everyone = get_staff(simulation).employees.values()
     employee = choose_employee(choices, [employee for employee in everyone if not employee.is_listed])
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
     employee.is_listed = True
     pass_night(simulation, manner)
 
@@ -186,7 +197,7 @@ def pass_address(simulation: Simulation, choices: Choices) -> None:
     working = list_working(simulation)
     employee = choose_employee(choices, working if len(working) < _MAX_ROWS else [])
     has_left = choices.flag("left", 0.5)
-    manner = Manner.choose(choices, max_kill=70)
+    manner = choose_manner(simulation, choices)
 
     address = employee.addresses[0]
     if has_left:
@@ -201,7 +212,7 @@ def pass_address(simulation: Simulation, choices: Choices) -> None:
 def change_purposes(simulation: Simulation, choices: Choices) -> None:
     """Stop delivering signing keys, or begin again."""
     staff = get_staff(simulation)
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
     staff.purposes = [ENCRYPTION] if SIGNING in staff.purposes else [ENCRYPTION, SIGNING]
     pass_night(simulation, manner)
 
@@ -210,7 +221,7 @@ def change_purposes(simulation: Simulation, choices: Choices) -> None:
 def rebuild_station(simulation: Simulation, choices: Choices) -> None:
     """Give the station a new disk, after the help desk has taken what is waiting."""
     staff = get_staff(simulation)
-    manner = choose_night(choices)
+    manner = choose_night(simulation, choices)
     staff.take()
     staff.station.install()
-    pass_night(simulation, manner)
+    pass_night(simulation, Manner() if manner and manner.fault == _MISTYPED_VAULT else manner)
