@@ -81,6 +81,16 @@ def withdraw_invalid(person: Person, observed: Observed) -> Person:
     return withdraw(person, invalid)
 
 
+def withdraw_stranded(person: Person, observed: Observed) -> Person:
+    """Withdraw the started deliveries of a person without a row, whose key files would stay on the station for ever."""
+    stranded = []
+    for delivery in person.deliveries:
+        work = observed.get_work(delivery)
+        if delivery.stage is Stage.STARTED and work and work["keys"]:
+            stranded.append(delivery)
+    return withdraw(person, stranded)
+
+
 def withdraw_outdated(person: Person, wanted: Wanted) -> Person:
     """Withdraw a started delivery whose names or entries have changed, so that no key is certified for both."""
     outdated = []

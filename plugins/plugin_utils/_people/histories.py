@@ -58,13 +58,14 @@ class Histories:
         for person, delivery in run.list_deliveries():
             is_started = delivery.is_history and delivery.is_in_progress and delivery.stage is Stage.STARTED
             is_ordered = run.wanted.orders.get(person.normalized_id) in orders.FOR_DEVICES
-            if (
-                is_started
-                and is_ordered
-                and run.plan.people[person.normalized_id].is_served
-                and person.id not in skipped
-            ):
+            if not is_started or not run.plan.people[person.normalized_id].is_served or person.id in skipped:
+                continue
+            if is_ordered or self._awaits_only_its_file(delivery):
                 self._collect_one(person, delivery)
+
+    def _awaits_only_its_file(self, delivery: Delivery) -> bool:
+        """Return whether all keys are on the station. Any run then writes the file, so that they do not stay there."""
+        return bool(delivery.keys) and all(self._is_recovered(delivery, key) for key in delivery.keys)
 
     def _collect_one(self, person: Person, delivery: Delivery) -> None:
         run = self.run

@@ -83,7 +83,7 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
         is_of_other_station = person.station in observed.other_stations
         has_own_delivery = any(map(observed.is_own, person.deliveries))
         if row or person_id in wanted.orders or has_own_delivery or not is_of_other_station:
-            plans[person_id] = _plan_person(person, row, wanted, observed)
+            plans[person_id] = _plan_person(person, row, person_id in listed, wanted, observed)
         if person_id not in listed and person_id not in observed.people.departed and not is_of_other_station:
             vanished.append(person.id)
     return Plan(plans, rows, mistakes, sorted(vanished))
@@ -133,7 +133,7 @@ def _ends_keys(row: Row, observed: Observed) -> bool:
     return person is not None or any(owner in observed.owners_with_keys for owner in owners)
 
 
-def _plan_person(before: Person, row: Row | None, wanted: Wanted, observed: Observed) -> PersonPlan:
+def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wanted, observed: Observed) -> PersonPlan:
     person = delivery_plans.observe(before, observed)  # 1
     warnings = _warn_of_lost_files(before, person, observed)
 
@@ -164,6 +164,8 @@ def _plan_person(before: Person, row: Row | None, wanted: Wanted, observed: Obse
 
     if has_left:  # 4
         person = delivery_plans.withdraw(person, person.deliveries)
+    elif not is_listed:
+        person = delivery_plans.withdraw_stranded(person, observed)
     person = delivery_plans.withdraw_invalid(person, observed)
     if is_served:
         person = delivery_plans.withdraw_outdated(person, wanted)

@@ -17,6 +17,10 @@ from simulation.player.runs import Run
 from simulation.runner import Manner
 from simulation.staff_site import StaffSite
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people import packing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+
 _CAREFULLY = Manner(is_previewed=True, is_repeated=True)
 
 
@@ -213,6 +217,39 @@ def test_a_ban_withdraws_the_waiting_file_and_brings_another(staff_site):
     (new,) = staff_site.take(person)
     assert new is not banned
     assert len(new.keys) == 2
+
+
+@pytest.mark.system
+def test_the_unfinished_keys_of_a_vanished_row_leave_the_station(staff_site):
+    staff_site.supply()
+    person = staff_site.staff.hire()
+    staff_site.simulation.world.is_ca_on_controller = False
+    staff_site.run(Manner(Fault("outage", "ca")))
+    assert staff_site.simulation.state.copies
+    person.is_listed = False
+
+    _succeed(staff_site, _CAREFULLY)
+
+    assert not staff_site.simulation.state.copies
+
+
+@pytest.mark.system
+def test_any_run_writes_a_history_whose_keys_are_recovered(staff_site, monkeypatch):
+    person = staff_site.supply()
+    order = staff_site.order(person, "new_device")
+    _succeed(staff_site, **order)
+    staff_site.approve()
+    with monkeypatch.context() as patches:
+        patches.setattr(packing, "pack", _fail_with_full_disk)
+        assert not staff_site.run(**order).succeeded
+
+    _succeed(staff_site, _CAREFULLY)
+
+    assert staff_site.list_parcels(person)[-1].is_history
+
+
+def _fail_with_full_disk(*_arguments):
+    raise FileError(offer("free some space", "free_space"))
 
 
 def _deliver_with_kill(number):
