@@ -14,6 +14,10 @@ from encrypted_data import departed
 from plays import story
 from plays.local_play import Controller, Play
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+
 
 def _request_id(play: Play) -> str:
     """What the play reads out, as soon as it does."""
@@ -60,7 +64,10 @@ def test_one_run_waits_for_the_agents_and_the_next_ends_what_was_killed(tmp_path
 
     one_time_key.write_bytes(kept)  # as if it had been killed before its last step
     one_time_key.chmod(0o600)
-    assert "changed=0" in controller.playbook(case.worker, "recover_data", variables)
+    vault = open_vault({"path": str(case.scene.vault_path)}, False)
+    person_notes.add(vault, [Person("alice", addresses=("alice@example.com",))])
+    by_address = {**variables, "keyops_data_owner": "alice@example.com"}
+    assert "changed=0" in controller.playbook(case.worker, "recover_data", by_address)
     assert case.requests() == []
     assert case.events().count(("recover_data", "success")) == 2
     assert case.events().count(("request", "success")) == 1
