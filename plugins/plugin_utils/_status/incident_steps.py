@@ -10,6 +10,7 @@ import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import NextStepRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -109,7 +110,10 @@ def _find_spared_keys(
     A retirement leaves their certificates valid. The vault does not know such a host until it is provisioned.
     """
     key_ids = {step.key_id for step in steps if step.task is Task.REVOKE_RETIRED_KEY}
-    proofs = KeyEvidence(vault, key_ids, survey.archives).proofs if key_ids else ()
+    try:
+        proofs = KeyEvidence(vault, key_ids, survey.archives).proofs if key_ids else ()
+    except AlgorithmUnavailable:  # this controller cannot verify a proof, so every step is shown
+        return set()
     on_tokens = [proof for proof in proofs if KeyLocation.parse(proof.location).capabilities.can_be_shared_by_hosts]
     if not on_tokens:
         return set()
