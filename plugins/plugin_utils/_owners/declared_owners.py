@@ -95,7 +95,7 @@ def find_departed(vault: Vault | None, items: Sequence[OwnedItem]) -> dict[Owned
     if vault is None or not departed:
         return {}
 
-    addresses = set()
+    addresses: set[str] = set()
     for item in items:
         addresses |= (item.people & departed) - {departures.normalize(item.owner)}
     successors = owner_names.find_successors(vault, addresses)
