@@ -16,8 +16,10 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import SourceKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import further_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import stray_secrets
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import delivered_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
@@ -191,3 +193,15 @@ def test_a_password_in_the_collection_is_named(tmp_path: Path, monkeypatch: pyte
     (warning,) = stray_secrets.list_warnings()
     assert warning.startswith("secrets/alice: ")
     assert PASSWORD not in warning
+
+
+def test_a_card_with_one_certificate_for_each_key_names_the_others(tmp_path: Path) -> None:
+    files = Host(tmp_path)
+    files.pair("old", "ec", "keyAgreement", subject="Dora Old")
+    der = openssl("x509", "-in", tmp_path / "old.pem", "-outform", "DER")
+    card = SimpleNamespace(objects=[], capabilities=SimpleNamespace(can_copy=False, relabelling="in_place"))
+    source = SourceKey({}, None, None, other_certificates=(der,))
+    completion = further_certificates.complete(card, source, "mail", "01", check_mode=False)
+    (warning,) = completion.list_warnings("the card")
+    assert not completion.changed
+    assert "cannot hold the certificate CN=Dora Old" in warning
