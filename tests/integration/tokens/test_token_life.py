@@ -127,7 +127,13 @@ def check_uses(token: TokenHost, folder: Path) -> None:
         der = story.openssl("pkey", "-pubin", "-outform", "DER", stdin=public)
         assert story.openssl("dgst", "-sha256", "-r", stdin=der)[:40].decode() == keys[label]["Private"]
         assert listed.count(keys[label]["Private"]) == 1
-    assert listed.count("Certificate Object") == len(keys)  # an old key that decrypts keeps its own
+    ca_digest = story.openssl(
+        "dgst", "-sha256", "-r", stdin=story.openssl("x509", "-in", folder / "ca.pem", "-outform", "DER")
+    )
+    ca_label = f"CA {ca_digest[:8].decode()}"  # the delivery has added it, if the token has room for it
+    assert listed.count(ca_label) <= 1
+    # An old key that decrypts keeps its own certificate.
+    assert listed.count("Certificate Object") == len(keys.keys() - {ca_label}) + listed.count(ca_label)
     assert not (station / "mail.key").exists()
 
     text, sealed, opened = station / "text", station / "sealed", station / "opened"
