@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.departures import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import new_keys, packing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import new_keys, orders, packing, summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.histories import Histories
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.new_keys import WaitingCsrs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
@@ -45,6 +46,32 @@ def deliver_histories(run: PeopleRun, csrs: WaitingCsrs) -> list[protocol.Histor
     histories.collect(csrs.people)
     packing.release(run, packing.write(run, histories.parcels))
     return histories.requests
+
+
+def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
+    """Note the files that a real run would write. Return the requests on which it depends whether anything changes."""
+    unfinished = run.list_unfinished()
+    started = [pair for pair in unfinished if pair[1].stage is Stage.STARTED and _is_served(run, pair[0])]
+    _create_directories(run, started)
+
+    for person, delivery in unfinished:
+        has_new_keys = not delivery.is_history and _is_served(run, person)
+        if has_new_keys or delivery.stage is Stage.WRITTEN:
+            run.changed = True
+            run.record_event(summary.describe_delivery(delivery), [person.id])
+
+    # The keys of a history are chosen only after those of a new file are archived.
+    unchosen = [person.id for person, delivery in started if delivery.is_history and not delivery.keys]
+    ordered = [person_id for person_id in unchosen if run.wanted.orders.get(normalize(person_id)) in orders.FOR_DEVICES]
+    run.changed |= bool(ordered)
+    run.record_event("Recovery requested", ordered)
+
+    histories = Histories(run)
+    histories.collect(unchosen)
+    for parcel in histories.parcels:
+        run.changed = True
+        run.record_event(summary.describe_delivery(parcel.delivery), [run.people[parcel.person_id].id])
+    return [] if run.changed else histories.requests
 
 
 def _is_served(run: PeopleRun, person: Person) -> bool:

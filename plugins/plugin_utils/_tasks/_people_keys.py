@@ -85,16 +85,14 @@ def run(task: _Task) -> TaskResult:
 
     result: TaskResult = {}
     if task.check_mode:
-        for person, delivery in people_run.list_unfinished():
-            people_run.changed = True
-            people_run.record_event(summary.describe_delivery(delivery), [person.id])
+        requests = deliveries.predict(people_run)
     else:
         csrs = deliveries.deliver_new_keys(people_run, params["issuer_problems"])  # 4
         requests = deliveries.deliver_histories(people_run, csrs)
         if csrs.rows:
             result["to_certify"] = {"rows": csrs.rows, "keys": csrs.items, "entries": csrs.entries}
-        if requests and params["history_results"] is None:
-            result["to_recover"] = requests
+    if requests and params["history_results"] is None:
+        result["to_recover"] = requests
 
     to_revoke = revoking.update(people_run, params["revoked"], params["revoked_by_hand"])  # 5
     if to_revoke and params["revoked"] is None and not task.check_mode:

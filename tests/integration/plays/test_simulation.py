@@ -34,6 +34,11 @@ HISTORIES = {
     """,
 }
 LONG_HISTORIES = {
+    "a person loses a device": """
+        fleet
+        add_station
+        lost_device person=e001
+    """,
     "a key is recovered after its agents have changed": """
         fleet
         replace_agent agent=anna rounds=8

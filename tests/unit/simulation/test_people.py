@@ -10,6 +10,7 @@ import itertools
 import pytest
 from simulation import history, runner
 from simulation.checks import deliveries
+from simulation.checks.transition import Broken
 from simulation.clock import Clock
 from simulation.faults import Fault
 from simulation.player import playbooks
@@ -20,6 +21,7 @@ from simulation.staff_site import StaffSite
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people import packing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders
 
 _CAREFULLY = Manner(is_previewed=True, is_repeated=True)
 
@@ -246,6 +248,25 @@ def test_any_run_writes_a_history_whose_keys_are_recovered(staff_site, monkeypat
     _succeed(staff_site, _CAREFULLY)
 
     assert staff_site.list_parcels(person)[-1].is_history
+
+
+@pytest.mark.system
+def test_check_mode_predicts_no_change_while_a_history_waits_for_the_agents(staff_site):
+    order = staff_site.order(staff_site.supply(), "new_device")
+    _succeed(staff_site, **order)
+
+    assert not _succeed(staff_site, Manner(is_previewed=True)).changed
+    assert not _succeed(staff_site, Manner(is_previewed=True), **order).changed
+
+
+@pytest.mark.system
+def test_the_checks_notice_an_order_that_starts_again(staff_site, monkeypatch):
+    order = staff_site.order(staff_site.supply(), "resend")
+    _succeed(staff_site, **order)
+    monkeypatch.setattr(orders, "find_repeated", lambda *_arguments: None)
+
+    with pytest.raises(Broken, match="people: no cause"):
+        staff_site.run(**order)
 
 
 def _fail_with_full_disk(*_arguments):
