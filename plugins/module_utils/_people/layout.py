@@ -49,7 +49,7 @@ class Layout:
 
     def locate_work(self, token: str) -> str:
         """Return the path of a delivery's working directory."""
-        if not is_token(token):
+        if not is_work_name(token):
             raise StateError(f"{token!r} is not the name of a working directory; order new keys for the person")
         path = os.path.join(self.work_directory, token)
         if os.path.islink(path):
@@ -93,7 +93,7 @@ class Layout:
             ) from error
 
 
-def is_token(name: str) -> bool:
+def is_work_name(name: str) -> bool:
     """Return whether a name can be that of a working directory."""
     return _TOKEN.fullmatch(name) is not None
 

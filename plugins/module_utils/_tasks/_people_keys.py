@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people import address_book, releases
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import Layout, is_token, list_names
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import Layout, is_work_name, list_names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import WorkDirectory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
@@ -44,7 +44,7 @@ def _inspect(layout: Layout, request: protocol.InspectRequest) -> protocol.Stati
     work = {}
     for name in list_names(layout.work_directory):
         path = os.path.join(layout.work_directory, name)
-        if is_token(name) and os.path.isdir(path) and not os.path.islink(path):
+        if is_work_name(name) and os.path.isdir(path) and not os.path.islink(path):
             work[name] = WorkDirectory(path).describe()
     return protocol.Station(
         time=times.format_time(times.now()),
