@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     location_notes,
     managed_keys,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
 
 from .recordings import Load
@@ -63,12 +64,18 @@ def test_summarized_locations_are_complete(load: Load) -> None:
 def test_an_alarm_is_found_in_its_note_and_through_the_event_index(load: Load) -> None:
     old = load("long-history")
     key_id = old.facts["key_ids"][0]
+    name = "recover recover_data protect retire lift_hold deposit alarm"
+    released_selection = event_index.Selection(name, lambda _content: False, lambda _event: False)
     with old.open_vault() as vault:
         reasons = alarms.read(vault, [key_id])
-        events, index = activity.read_events_and_index(vault)
+        events, index = event_index.read_selected(vault, released_selection)
+        todays_events, todays_index = activity.read_events_and_index(vault)
     assert "SigningCertificateRefused" in reasons[key_id]
     assert list(alarms.find_in_events(events)) == [key_id]
     assert index.unsaved == 0
+    # A released index omits the exports, so the status reads the whole log once.
+    assert list(alarms.find_in_events(todays_events)) == [key_id]
+    assert todays_index.unsaved == todays_index.head.number
 
 
 def test_an_ml_kem_key_is_recovered_and_an_ml_dsa_key_is_kept(load: Load) -> None:
