@@ -72,7 +72,7 @@ def recommend(delivered: Deliveries, inventory: Sequence[str]) -> list[NextStepR
 
 def find_history_requests(vault: Vault, known: People, requests: Iterable[RequestRow]) -> set[str]:
     """Return the IDs of the recovery requests that the playbook people completes: their keys go to its directories."""
-    tokens = set()
+    tokens: set[str] = set()
     for person in known.by_id.values():
         tokens.update(delivery.token for delivery in person.deliveries if delivery.is_history)
     if not tokens:
