@@ -83,6 +83,7 @@ action_groups:
     - vault_settings
   # The modules that take the option `vault`.
   vault:
+    - _people_keys
     - hsm_token
     - private_key
     - private_key_info
