@@ -12,6 +12,7 @@ from __future__ import annotations
 import datetime
 import os
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates, revocation_index
@@ -105,14 +106,20 @@ class Crl:
     def write(self, revocations: Mapping[str, Revocation], key: Any, imported_number: int) -> None:
         """Sign a new CRL with a number above the current and the imported one, and replace its PEM and DER files."""
         now = times.now()
-        entries = [_build_entry(revocation) for revocation in revocations.values()]
+        next_update = now + datetime.timedelta(days=self._days)
+        listed = []
+        for revocation in revocations.values():
+            # A wrong clock, then or now, can date a revocation after the end of this CRL.
+            is_too_late = times.parse(revocation.revoked_at) >= next_update
+            listed.append(replace(revocation, revoked_at=times.format_time(now)) if is_too_late else revocation)
+        entries = [_build_entry(revocation) for revocation in listed]
         builder = x509.CertificateRevocationListBuilder(self._ca.chain[0].subject, revoked_certificates=entries)
 
         # Backdated for slow clocks, but no entry may be later than its CRL (RFC 5280 section 5.1.2.4).
         this_update = now - BACKDATING
-        for revocation in revocations.values():
+        for revocation in listed:
             this_update = max(this_update, times.parse(revocation.revoked_at))
-        builder = builder.last_update(this_update).next_update(now + datetime.timedelta(days=self._days))
+        builder = builder.last_update(this_update).next_update(next_update)
         builder = builder.add_extension(self._ca.build_key_identifier(), critical=False)
 
         # The time keeps the numbers increasing even if the last CRL was lost.
