@@ -165,12 +165,19 @@ def _check_host(step: Transition, host: Host, rows: dict[str, dict]) -> Iterator
         end = min(certificate.not_valid_after_utc for certificate in chain)
         require(row and row["key_id"] == pki.compute_key_id(chain[0].public_key()), _PROMISE, detail)
         require(row["expires"] == end.strftime(_TIME_FORMAT), _PROMISE, detail)
-        require(not row["unverified"], _PROMISE, detail)
+        require(not row["unverified"] or _awaits_rotate(step, item), _PROMISE, detail)
         if step.run.playbook == "rotate" and f"{item['key']}.next" not in step.after.files:
             require(row["state"] not in ("rolled_back", "revoked"), "3: unresolved", detail)
         is_usable = end > step.world.clock.now() and chain[0].serial_number not in step.ledger.told.revocations
         require(is_usable or row["state"] not in ("valid", "due"), _PROMISE, detail)
         yield f"3: the status has a certificate that is {row['state']}"
+
+
+def _awaits_rotate(step: Transition, item: dict) -> bool:
+    """Return whether a key without services still has its predecessor beside it, so that only rotate can verify it."""
+    if step.run.playbook == "rotate" or item.keys() & {"reload", "restart", "verify"}:
+        return False
+    return any(copy.is_predecessor and locations.belongs_to(copy.path, item) for copy in step.after.copies)
 
 
 def _read_chain(step: Transition, item: dict) -> list[x509.Certificate]:
