@@ -48,6 +48,16 @@ def deliver_histories(run: PeopleRun, csrs: WaitingCsrs) -> list[protocol.Histor
     return histories.requests
 
 
+def has_released_earlier_file(run: PeopleRun) -> bool:
+    """Return whether this task has released a file that an interrupted run had written."""
+    for person, delivery in run.list_deliveries():
+        before = run.plan.people[person.normalized_id].before
+        written = {earlier.number for earlier in before.deliveries if earlier.stage is Stage.WRITTEN}
+        if delivery.stage is Stage.READY and delivery.number in written:
+            return True
+    return False
+
+
 def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
     """Note the files that a real run would write. Return the requests on which it depends whether anything changes."""
     unfinished = run.list_unfinished()

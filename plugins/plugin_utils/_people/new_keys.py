@@ -167,7 +167,7 @@ def _find_error(
         location = item["key"]
         error = outcome.errors.get(location)
         if not error and location in waiting and issuer_problems is not None:
-            cause = issuer_problems.get(location, "the issuer has returned no certificate")
+            cause = issuer_problems.get(location) or f"it has no certificate yet; {offer('run this again', 'repeat')}"
             error = {"class": IssuerRefused.__name__, "message": cause}
         if error:
             message = error["message"].replace(f"{item['certificate']}: ", "").replace(f"{location}: ", "")

@@ -10,6 +10,8 @@
 4. Deliver new keys, and the histories whose keys are recovered.
 5. Record the revocations that are done.
 
+A file that an interrupted run has written may be outdated or already taken, so the steps are repeated after it.
+
 What needs an Ansible task is returned: CSRs for some CAs, recovery requests, and certificates to revoke. The role runs
 those tasks, and calls this again with their results. The vault has all the state, so every call can be repeated.
 """
@@ -75,10 +77,23 @@ _MAX_NAMED_PEOPLE = 10
 def run(task: _Task) -> TaskResult:
     """Carry out as much as is possible without further tasks, and return the summary and what the role must do."""
     people_run = _prepare(task)  # 1
+    histories.read_results(people_run, task.params["history_results"] or ())
+    result = _carry_out(people_run, task)
+
+    if not task.check_mode and deliveries.has_released_earlier_file(people_run):
+        first_pass = people_run
+        people_run = _prepare(task)
+        people_run.progress = first_pass.progress
+        people_run.warnings += first_pass.warnings
+        people_run.changed = True
+        result = _carry_out(people_run, task)
+    return {**result, **_report(people_run)}
+
+
+def _carry_out(people_run: PeopleRun, task: _Task) -> TaskResult:
+    """Run steps 2 to 5, and return what the role must do."""
     params = task.params
     _report_plan(people_run)
-    histories.read_results(people_run, params["history_results"] or ())
-
     standing_changes.apply(people_run)  # 2
     leftovers.remove(people_run)  # 3
     address_book.update(people_run)
@@ -97,7 +112,7 @@ def run(task: _Task) -> TaskResult:
     to_revoke = revoking.update(people_run, params["revoked"], params["revoked_by_hand"])  # 5
     if to_revoke and params["revoked"] is None and not task.check_mode:
         result["to_revoke"] = to_revoke
-    return {**result, **_report(people_run)}
+    return result
 
 
 def _prepare(task: _Task) -> PeopleRun:

@@ -19,7 +19,7 @@ from simulation.runner import Manner
 from simulation.staff_site import StaffSite
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import packing
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people import packing, releases
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders
 
@@ -267,6 +267,24 @@ def test_the_checks_notice_an_order_that_starts_again(staff_site, monkeypatch):
 
     with pytest.raises(Broken, match="people: no cause"):
         staff_site.run(**order)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(("module", "function", "count"), [(packing, "pack", 1), (releases, "release", 2)])
+def test_a_delivery_that_is_finished_after_its_expiry_ends_in_valid_keys(
+    staff_site, monkeypatch, module, function, count
+):
+    person = staff_site.staff.hire()
+    with monkeypatch.context() as patches:
+        patches.setattr(module, function, _fail_with_full_disk)
+        assert not staff_site.run().succeeded
+    staff_site.clock.advance(days=100)
+
+    _succeed(staff_site, _CAREFULLY)
+
+    assert len(staff_site.list_parcels(person)) == count
+    certificates = deliveries.find_latest(staff_site.list_parcels(person)).values()
+    assert [certificate.not_valid_after_utc > staff_site.clock.now() for certificate in certificates] == [True, True]
 
 
 def _fail_with_full_disk(*_arguments):

@@ -65,7 +65,8 @@ def find_latest(candidates: list[Parcel]) -> dict[str, x509.Certificate]:
     latest = {}
     for parcel in candidates:
         if not parcel.is_history:
-            latest.update({get_purpose(certificate): certificate for certificate in parcel.list_certificates()})
+            certificates = sorted(parcel.list_certificates(), key=lambda certificate: certificate.not_valid_after_utc)
+            latest.update({get_purpose(certificate): certificate for certificate in certificates})
     return latest
 
 
@@ -202,6 +203,7 @@ def check_deliveries_have_a_cause(step: Transition) -> Iterator[str]:
 
         others = [other for other in list_new_parcels(step) if other.person_id == employee.id and not other.is_history]
         is_needed = list_lacking(step, step.before, employee, now + _DUE) and len(others) == 1
+        is_needed = is_needed or (len(others) == 2 and _was_interrupted(step, employee))
         is_excused = step.ledger.has_unmerged_rollback or _is_ca_ending(step) or _was_dismissed(step, employee)
         is_excused |= any(is_unconfirmed(step.before, other) for other in list_parcels(step.before, employee)[-1:])
         require(is_needed or is_excused, "people: no cause", f"{employee.id} did not need {parcel.name}")
@@ -213,6 +215,13 @@ def _is_ca_ending(step: Transition) -> bool:
     ends = [certificate.not_valid_after_utc for parcel in step.before.released for certificate in parcel.certificates]
     now = step.world.clock.now()
     return any(now < end <= now + _DUE and end == step.world.authority.certificate.not_valid_after_utc for end in ends)
+
+
+def _was_interrupted(step: Transition, employee: Employee) -> bool:
+    """Return whether the run has found a written file, which may be outdated when it is released."""
+    note = parcels.read_notes(step.before.vault.objects).get(employee.id, {"deliveries": []})
+    unfinished = [delivery for delivery in note["deliveries"] if delivery["stage"] == "written"]
+    return any(delivery["cause"] != "history" and not delivery["is_withdrawn"] for delivery in unfinished)
 
 
 def _was_dismissed(step: Transition, employee: Employee) -> bool:
