@@ -20,7 +20,7 @@ newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The stages of each tier, the longest first. The GitHub workflow names all of them too.
 quick_stages := unit-quick static molecule-default
 system_stages := integration-system unit-system leak-hunt molecule-hsm molecule-luks-and-age ansible-lint unit-host story static-system
-full_stages := released-plays integration-full unit-full unit-host-full molecule-fleet molecule-private-ca molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate wine sanity galaxy-importer docs
+full_stages := released-plays integration-full unit-full unit-host-full molecule-fleet molecule-private-ca molecule-people molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate wine sanity galaxy-importer docs
 # For stages that run side by side, once their environments exist.
 installed := -o collection -o setup -o agent -o newest-environment
 run_stages := $(run) python -m harness.stages --make "$(MAKE) $(installed)"
@@ -382,6 +382,12 @@ molecule-private-ca: setup ## Take a root offline, revoke a client and replace b
 	$(step) "molecule: private_ca (four SSH hosts: a root, an intermediate, and nginx with mutual TLS)"
 	@$(run) $(needs) $@ $(fleet) -- \
 		tests/tools/stage molecule-private_ca $(warm) molecule test --scenario-name private_ca
+
+.PHONY: molecule-people
+molecule-people: setup ## Take five people through renewal, marriage, departure and lost devices, with NSS as their mail program (root)
+	$(step) "molecule: people (a station and a CA on SSH hosts, OpenBao, NSS)"
+	@$(run) $(needs) $@ $(fleet) libnss3-tools -- \
+		tests/tools/stage $@ $(warm) molecule test --scenario-name people
 
 .PHONY: molecule-data-recovery
 molecule-data-recovery: setup ## Decrypt a departed owner's mail on an SSH host, with 1,000 messages (root)

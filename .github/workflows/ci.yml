@@ -26,7 +26,7 @@ jobs:
           - integration-full
           - unit-full unit-host-full
           - molecule-fleet molecule-estate molecule-data-recovery
-          - molecule-ten-years molecule-local molecule-private-ca
+          - molecule-ten-years molecule-local molecule-private-ca molecule-people
           - released-plays
           - simulate
           - wine

@@ -1,0 +1,35 @@
+---
+- name: Verify that the vault has all the state
+  hosts: localhost
+  gather_facts: false
+  tasks:
+    - name: Erase the station
+      ansible.builtin.command:
+        argv: ["{{ project_folder }}/tests/fleet/reset", host1]
+      changed_when: true
+
+    - name: Repeat the finished orders, which starts nothing again
+      ansible.builtin.import_tasks: tasks/run.yml
+      vars:
+        step: rebuilt
+        duties: [archiver]
+        arguments: "{{ orders }}"
+        rows: ["{{ anna_married }}", "{{ ben }}", "{{ cara }}", "{{ dev }}", "{{ eva }}"]
+        expected:
+          files: []
+          address_book:
+            - anna/ordered/encryption
+            - anna/ordered/signing
+            - ben/ordered/encryption
+            - ben/ordered/signing
+            - cara/second/encryption
+            - cara/second/signing
+            - dev/ordered/encryption
+            - dev/ordered/signing
+            - eva/ordered/encryption
+            - eva/ordered/signing
+
+    - name: Check the totals
+      ansible.builtin.assert:
+        that: "'5 people are listed: 5 have current keys' in run.stdout"
+        fail_msg: "{{ run.stdout_lines }}"
