@@ -14,7 +14,8 @@ import select
 import subprocess
 from pathlib import Path
 
-_PROMPT = re.compile(r"(?im)^(code from|.*passphrase|.*again)[^\n]*: \Z")
+#: OpenSSL's prompt has no space after its colon.
+_PROMPT = re.compile(r"(?im)^(code from|.*passphrase|.*again|.*PEM)(?:[^\n]*: | pass phrase:)\Z")
 _CODE = re.compile(r"(?:\d{6}[ -]){7}\d{6}")
 _REQUEST_ID = re.compile(r"Request ID: +([0-9a-f]{64})")
 _STATUS = re.compile(r"@status (\d+)@\r\n")
