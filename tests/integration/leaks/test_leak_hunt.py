@@ -30,6 +30,7 @@ from leak_hunt import (
     data_story,
     disk_keys,
     key_numbers,
+    people_story,
     rotation_story,
     short_secrets,
     story,
@@ -73,6 +74,7 @@ def _hunted() -> Iterator[Hunted]:
             story.play(world)
             data_story.play(world)
             rotation = rotation_story.play(world)
+            people_story.play(world)
             story.be_killed(world)
             bad = bad_input.play(world)
             short = short_secrets.play(world, story.passphrase_of(world, "host2 signature"))
@@ -146,6 +148,16 @@ def test_recovered_data_is_in_the_sealed_folder_only(hunted: Hunted) -> None:
     for name in data_story.KEYS:
         hits = {hit.place for hit in hunted.hits if hit.secret == f"recovered {name}"}
         assert hits == {f"host2 {data_story.FOLDER}/mail/{name}"}
+
+
+def test_the_keys_and_password_of_a_person_are_only_in_encrypted_files(hunted: Hunted) -> None:
+    names = {secret.name.split(":")[0] for secret in hunted.world.secrets}
+    assert len([name for name in names if name.startswith(f"{people_story.NAME} key ")]) == 2
+    assert people_story.NAME in names
+
+    searched = [place for place, _size in hunted.searched if place.startswith("host2 /var/lib/keyops/people/")]
+    assert {Path(place).suffix for place in searched} >= {".p12", ".p7m"}
+    assert not [hit for hit in hunted.hits if hit.secret.startswith(people_story.NAME)]
 
 
 def test_rotated_keys_are_where_they_belong(hunted: Hunted) -> None:
