@@ -35,17 +35,17 @@ class MailDevice:
         """Import a PKCS#12 file."""
         self._check("pk12util", "-i", str(path), "-W", password)
 
-    def list_signers(self) -> list[x509.Certificate]:
+    def list_signers(self) -> set[x509.Certificate]:
         """Sign as each identity that can, and return the certificates with which OpenSSL verifies the signatures."""
         listing = self._check("certutil", "-L").decode()
         signer = self._directory / "signer.pem"
-        signers = []
+        signers = set()
         for nickname in set(re.findall(r"(?m)^(.+?) +u,u,u *$", listing)):
             signed = self._run("cmsutil", "-S", "-N", nickname, "-H", "SHA256", stdin=b"Hello")
             if signed.returncode == 0:
                 options = ("-verify", "-binary", "-inform", "DER", "-CAfile", self._root, "-signer", signer)
                 assert story.openssl("cms", *options, stdin=signed.stdout) == b"Hello"
-                signers.append(x509.load_pem_x509_certificate(signer.read_bytes()))
+                signers.add(x509.load_pem_x509_certificate(signer.read_bytes()))
         return signers
 
     def decrypt(self, mail: Path) -> str | None:
