@@ -55,6 +55,8 @@ def _is_predictable(real: Transition) -> bool:
     """Return whether check mode could know of a failure: it notifies no service, and sends no CA a request."""
     if real.run.playbook in _NEVER_FAIL_IN_CHECK_MODE:
         return False
+    if real.run.playbook == "people" and " cannot sign: " in real.outcome.message:
+        return False  # its check mode says that it asks no CA, not even one on the controller
     has_service_failed = "ServiceError" in real.outcome.output
     has_remote_ca_failed = "the CA on " in real.outcome.message or "cannot renew its CRL" in real.outcome.message
     has_ca_refused = "is never certified again" in real.outcome.message

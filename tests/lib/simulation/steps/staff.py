@@ -19,7 +19,7 @@ from simulation.steps.registry import step
 
 NIGHTLY = Run("people")
 _MAX_ROWS = 4
-#: About the number of durable writes in one delivery.
+#: A run has fewer durable writes than a provisioning of the fleet, so higher numbers would mostly come too late.
 _MAX_KILL = 70
 _MISTYPED_VAULT = Fault("typo", "vault")
 
