@@ -274,9 +274,12 @@ class Departure:
 def resolve_owner(vault: Vault, name: str, items: Sequence[OwnedItem], hosts: Collection[str]) -> Owner:
     """Return whom the name of a departed owner means, or raise OptionError if several people have had it."""
     normalized = departures.normalize(name)
+    has_own_departure = bool(departures.read_states(vault, [normalized]))
+    if not has_own_departure:  # otherwise the same command could not finish or cancel that departure
+        name = owner_names.replace_former_owner(vault, name)
 
     def is_owner() -> bool:
-        if departures.read_states(vault, [normalized]):
+        if has_own_departure:
             return True
         owners = [item.owner for item in items]
         owners += [statement.owner for statement in KnownKeys(vault, hosts).latest.values()]

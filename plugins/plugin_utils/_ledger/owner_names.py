@@ -7,6 +7,8 @@
 1. The ID of a person of the playbook people means that person, whose history includes their former owners.
 2. Any other name that owns a key means that owner alone. The people who also have the name are only mentioned.
 3. An address means the person who has had it, if there is only one.
+
+A new hold and a departure must miss no key, so they first replace a former owner with the person's ID.
 """
 
 from __future__ import annotations
@@ -75,6 +77,16 @@ def resolve(vault: Vault, name: str, owns_keys: Callable[[], bool], *, ignores_c
         if len(candidates) > 1 or bearers.is_damaged:
             return Owner(name, problem=_explain_ambiguity(name, bearers))
     return _describe(vault, name, candidates[0] if candidates else None, bearers.people)
+
+
+def replace_former_owner(vault: Vault, name: str) -> str:
+    """Return the ID of the person whose former owner a name is, if nobody else has that name; otherwise the name."""
+    normalized = departures.normalize(name)
+    bearers = person_names.find(vault, [name])[normalized]
+    if len(bearers.people) != 1 or bearers.is_damaged:
+        return name
+    person = bearers.people[0]
+    return person.id if normalized in person.former_owners else name
 
 
 def find_claimed(vault: Vault, key_owners: Iterable[str], person: Names) -> set[str]:

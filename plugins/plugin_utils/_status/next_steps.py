@@ -47,6 +47,7 @@ def list_steps(
     incidents: Sequence[NextStepRow],
     for_owners: Sequence[NextStepRow],
     history_requests: Collection[str],
+    data_requests: Collection[str],
 ) -> list[NextStepRow]:
     """Return the actions that the operator of the key archive should take next, each with its text and any command.
 
@@ -60,6 +61,7 @@ def list_steps(
         incidents: The steps that finish incidents. They come first, because an attacker may be using a key.
         for_owners: The steps that deliver keys.
         history_requests: The IDs of the recovery requests that those steps complete.
+        data_requests: The IDs of those that the playbook recover_data has probably created.
     """
     if status["stale"]:  # any other advice would rest on data that may be incomplete
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
@@ -73,7 +75,7 @@ def list_steps(
 
     steps = list(_recommend_for_former_quorums(status, survey, waiting))
     steps += _recommend_for_lost_keys(status)
-    steps += _recommend_for_requests(status, history_requests)
+    steps += _recommend_for_requests(status, history_requests, data_requests)
     steps += _recommend_for_decisions(status)
     steps += _recommend_for_agents(status)
     steps += _recommend_for_deposits(status)
@@ -231,7 +233,9 @@ def _recommend_for_lost_keys(status: Status) -> Iterator[_Step]:
         yield _Step(text, "request", ("keyops_host=HOST", "keyops_reason=REASON"))
 
 
-def _recommend_for_requests(status: Status, history_requests: Collection[str]) -> Iterator[_Step]:
+def _recommend_for_requests(
+    status: Status, history_requests: Collection[str], data_requests: Collection[str]
+) -> Iterator[_Step]:
     """Recommend the next action for each open recovery request that can still be completed.
 
     The playbook that completes a request reads its replies, so ``agents`` is needed only to write missing letters.
@@ -243,7 +247,7 @@ def _recommend_for_requests(status: Status, history_requests: Collection[str]) -
 
         if row["id"] in history_requests:
             if row["needed"]:
-                yield _Step(_format_review_instruction(row, "request"), None if has_letters else "agents")
+                yield _Step(_format_review_instruction(row, "request"))
             continue
 
         request_variable = f"keyops_request_id={row['id']}"
@@ -258,6 +262,12 @@ def _recommend_for_requests(status: Status, history_requests: Collection[str]) -
 
         if row["drill"]:
             yield _Step(f"{lead} the drill.", "drill", (host_variable,))
+        elif row["id"] in data_requests:
+            text = (
+                f"{lead} request {row['id'][:8]}: repeat recover_data with the same variables, which writes no key to "
+                "disk. Only if the playbook request has created it, run recover instead."
+            )
+            yield _Step(text, "recover_data", (host_variable, "@CASE_FILE"))
         else:
             text = f"{lead} request {row['id'][:8]} (for data, run recover_data again)."
             yield _Step(text, "recover", (host_variable, request_variable))

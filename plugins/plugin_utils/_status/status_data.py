@@ -145,8 +145,9 @@ def read_status(
     incidents = incident_steps.recommend(open_steps, hosts, inventory)
     for_owners = delivery_steps.recommend(delivered, inventory)
     history_requests = delivery_steps.find_history_requests(vault, delivered.people, activity.requests)
+    data_requests = delivery_steps.find_data_requests(vault, delivered.people, activity.requests)
     status["next"] = next_steps.list_steps(
-        status, survey, inventory, waiting_key_ids, incidents, for_owners, history_requests
+        status, survey, inventory, waiting_key_ids, incidents, for_owners, history_requests, data_requests
     )
     return status
 

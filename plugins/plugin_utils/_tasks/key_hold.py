@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, key_summary
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     current_revisions,
     decisions,
@@ -56,7 +57,10 @@ def _add_holds(task: ControllerTask[protocol.Options]) -> tuple[protocol.Result,
     if not params["reason"]:
         raise OptionError("reason: is required to place a hold")
 
-    chosen, warnings = key_history.read_selected_keys(task.vault, params["keys"], params["key_owner"])
+    key_owner = params["key_owner"]
+    if key_owner:
+        key_owner = owner_names.replace_former_owner(task.vault, key_owner)
+    chosen, warnings = key_history.read_selected_keys(task.vault, params["keys"], key_owner)
     destroyed = destroyed_archives.find(task.vault, chosen)
     if params["keys"] and destroyed:
         remedy = offer("Leave such keys out", "correct")

@@ -13,6 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.filter.requests_by_owner impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.lost_key_requests import choose_owner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_names, person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
@@ -227,6 +228,41 @@ def test_a_person_leaves_by_address_with_their_former_owners_and_returns(scene, 
     assert not station.run("key_compromise", departed_owner="e1", reason="left")["changed"]
     assert station.run("key_compromise", departed_owner=ALICE, reason="back", returned=True)["changed"]
     assert not standing.find_departed_keys(vault, [own, former])
+
+
+def test_a_hold_and_a_departure_by_a_former_owner_cover_the_person(scene, station):
+    imported = add_key(scene, station, "old", ALICE, key_owner=ALICE)
+    new = add_key(scene, station, "new", ALICE, key_owner="E1")
+    list_person(scene, "E1", ALICE, former_owners=(ALICE,))
+    vault = open_scene_vault(scene)
+
+    assert hold(station, ALICE) == ({imported, new}, "")
+    for_decisions, _warnings = key_history.read_selected_keys(vault, None, ALICE)
+    assert set(for_decisions) == {imported}
+    station.run("key_compromise", departed_owner=ALICE, reason="left")
+    assert standing.find_departed_keys(vault, [imported, new]) == {imported, new}
+    assert standing.find_departed_owners(vault, ["E1", ALICE]) == {"e1"}
+    station.run("key_compromise", departed_owner=ALICE, reason="back", returned=True)
+    assert not standing.find_departed_keys(vault, [imported, new])
+
+
+def test_a_former_owner_whose_address_has_passed_on_means_neither_person(scene, station):
+    imported = add_key(scene, station, "old", ALICE, key_owner=ALICE)
+    list_person(scene, "E1", MAIDEN, former_owners=(ALICE,))
+    list_person(scene, "E2", ALICE)
+
+    held, warning = hold(station, ALICE)
+    assert held == {imported} and "'E1', 'E2'" in warning
+    station.run("key_compromise", departed_owner=ALICE, reason="left")
+    assert not standing.find_departed_owners(open_scene_vault(scene), ["E1", "E2"])
+
+
+def test_a_departure_from_before_the_list_can_still_be_cancelled(scene, station):
+    add_key(scene, station, "old", ALICE, key_owner=ALICE)
+    station.run("key_compromise", departed_owner=ALICE, reason="left")
+    list_person(scene, "E1", ALICE, former_owners=(ALICE,))
+
+    assert station.run("key_compromise", departed_owner=ALICE, reason="back", returned=True)["changed"]
 
 
 def test_the_index_grows_only_with_new_names(scene, station):

@@ -170,6 +170,8 @@ def test_a_history_is_continued_with_the_command_of_its_order(site, reason, vari
     history = replace(person.deliveries[0], number=2, cause=Cause.HISTORY, stage=Stage.STARTED)
     order = Order(Cause.LOST_DEVICE, reason, history.created)
     store(site, replace(person.with_delivery(history), orders=(order,)))
+    (review,) = [step for step in site.firm.read_status()["status"]["next"] if "review request" in step["text"]]
+    assert review["command"] is None
     for agent in ("anna", "ben"):
         (request,) = site.firm.read_status()["status"]["requests"]
         site.firm.people[agent].approve(site.firm.path, request["id"], "owner")
@@ -177,6 +179,36 @@ def test_a_history_is_continued_with_the_command_of_its_order(site, reason, vari
     (step,) = list_people_steps(site)
     assert shlex.split(step["command"])[-4:] == ["-e", "keyops_people_lost_device=17", "-e", variable]
     assert "lifecycle.recover" not in " ".join(site.firm.read_status()["lines"])
+
+
+@pytest.mark.parametrize(
+    ("owner", "has_destination", "playbook"),
+    [
+        ("listed", False, "recover_data"),
+        ("former", False, "recover_data"),
+        ("departed", False, "recover_data"),
+        ("listed", True, "recover"),
+        ("other", False, "recover"),
+    ],
+)
+def test_a_persons_request_without_destinations_leads_to_recover_data(site, owner, has_destination, playbook):
+    key = {"key_id": site.firm.archive("mail1")}
+    if has_destination:
+        key["key"] = f"{site.key_dir}/old.key"
+    site.firm.scene.ask(site.host, [], "owner", keys=[key])
+    if owner == "listed":
+        store(site, build_person("Owner"))
+    elif owner == "former":
+        store(site, replace(build_person("17"), former_owners=("owner",)))
+    elif owner == "departed":
+        with site.open_vault() as vault:
+            departures.add_state(vault, "owner", departures.LEFT, "left")
+    (request,) = site.firm.read_status()["status"]["requests"]
+    for agent in ("anna", "ben"):
+        site.firm.people[agent].approve(site.firm.path, request["id"], "owner")
+
+    (step,) = [step for step in site.firm.read_status()["status"]["next"] if request["id"][:8] in step["text"]]
+    assert f"keyops.lifecycle.{playbook}" in shlex.split(step["command"])
 
 
 def test_a_departure_from_the_list_is_finished_by_the_playbook_people(site):
