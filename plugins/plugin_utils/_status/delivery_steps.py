@@ -36,6 +36,8 @@ REMEDIES = {
     ),
 }
 _MAX_NAMES = 3
+#: It identifies the request of a withdrawn history, whose token the person's note no longer has.
+_WORK_DIRECTORY = "/people/work/"
 _BY_HAND = "If the issuer cannot revoke them, have the CA do it, and add -e keyops_revoked_by_hand=SERIAL"
 
 
@@ -77,13 +79,13 @@ def find_history_requests(vault: Vault, known: People, requests: Iterable[Reques
     tokens: set[str] = set()
     for person in known.by_id.values():
         tokens.update(delivery.token for delivery in person.deliveries if delivery.is_history)
-    if not tokens:
+    if not known.by_id:
         return set()
 
     request_ids = set()
     for request in requests:
         for destination in stored_requests.read_destinations(vault, request["id"]).values():
-            if not tokens.isdisjoint(destination.split("/")):
+            if _WORK_DIRECTORY in destination or not tokens.isdisjoint(destination.split("/")):
                 request_ids.add(request["id"])
     return request_ids
 

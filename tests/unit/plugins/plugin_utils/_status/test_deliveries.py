@@ -211,6 +211,17 @@ def test_a_persons_request_without_destinations_leads_to_recover_data(site, owne
     assert f"keyops.lifecycle.{playbook}" in shlex.split(step["command"])
 
 
+def test_the_request_of_a_forgotten_history_does_not_lead_to_recover(site):
+    key = {"key_id": site.firm.archive("mail1"), "key": f"{site.key_dir}/people/work/forgotten/old.key"}
+    site.firm.scene.ask(site.host, [], "owner", keys=[key])
+    store(site, build_person("17"))
+    (request,) = site.firm.read_status()["status"]["requests"]
+    for agent in ("anna", "ben"):
+        site.firm.people[agent].approve(site.firm.path, request["id"], "owner")
+
+    assert "lifecycle.recover" not in " ".join(site.firm.read_status()["lines"])
+
+
 def test_a_departure_from_the_list_is_finished_by_the_playbook_people(site):
     store(site, replace(build_person("Ann"), left="2020-01-01"), build_person("bob"))
     with site.open_vault() as vault:
