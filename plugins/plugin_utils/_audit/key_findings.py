@@ -254,6 +254,9 @@ def _evaluate_file(key: ObservedKey, usage: Usage, context: KeyContext) -> Itera
         declared_mode = read_declared_mode(key)
         if key.container == WIREGUARD and key.group == "systemd-network":
             declared_mode = 0o640  # systemd-networkd reads its keys through this group
+        delivered = context.vault.delivered if context.vault else None
+        if delivered and (key.host, key.path) in delivered.people.waiting:
+            declared_mode = 0o640  # a person's file is taken through its directory's group
         if declared_mode is None or (key.mode | declared_mode) != declared_mode:
             detail = f"its mode is {key.mode:04o}, owner {key.owner}:{key.group}"
             # The mode and owner are part of the fingerprint, so an acceptance lapses when they change.

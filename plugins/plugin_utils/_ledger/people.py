@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
@@ -32,6 +33,15 @@ class People:
     banned: frozenset[str] = frozenset()
     revoked: frozenset[str] = frozenset()
     damaged: Sequence[str] = ()
+
+    @cached_property
+    def waiting(self) -> frozenset[tuple[str, str]]:
+        """The station and path of each file and page that no run has seen taken."""
+        locations: set[tuple[str, str]] = set()
+        for person in self.by_id.values():
+            for delivery in person.deliveries:
+                locations.update((delivery.station, path) for path in delivery.waiting)
+        return frozenset(locations)
 
 
 def read(vault: Vault, further_ids: Iterable[str] = ()) -> People:

@@ -11,6 +11,7 @@ import shlex
 from dataclasses import replace
 
 import pytest
+from auditing import gathered_facts
 from rotation.removal_site import Site, advance_clock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
@@ -245,6 +246,24 @@ def test_waiting_files_are_named_after_two_weeks_unless_they_are_gone(site, monk
     search = {"paths": [str(site.key_dir)]}
     scan = site.host.run("private_key_info", search=search, volumes={}, _people=True)
     assert list_findings(audit(site, {"mail1": scan}), "KL060") == [(page, "low"), (unmounted, "low")]
+
+
+def test_only_a_waiting_file_may_be_readable_by_its_group(site):
+    modes = {"/files/1.p12": "0640", "/files/2.p12": "0644", "/files/3.p12": "0660"}
+    store(site, *(build_person(path[7], stage=Stage.READY, file=path, waiting=(path,)) for path in modes))
+    station, other = gathered_facts.Host(), gathered_facts.Host()
+    for path, mode in {**modes, "/files/unknown.p12": "0640"}.items():
+        station.key(path, mode=mode)
+    other.key("/files/1.p12", mode="0640")
+
+    findings = audit(site, {"mail1": station.result(), "mail2": other.result()})["findings"]
+
+    assert {(row["host"], row["place"]) for row in findings if row["id"] == "KL003"} == {
+        ("mail1", "/files/2.p12"),
+        ("mail1", "/files/3.p12"),
+        ("mail1", "/files/unknown.p12"),
+        ("mail2", "/files/1.p12"),
+    }
 
 
 def test_a_recovery_is_listed_with_its_owner_reason_and_agents(site):
