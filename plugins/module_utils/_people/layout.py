@@ -74,18 +74,25 @@ class Layout:
         # This comes last, because it marks a station that has the others.
         safe_files.create_private_directory(self.work_directory)
 
-    def is_waiting(self, path: str) -> bool:
+    def is_waiting(self, path: str, is_inherited: bool = False) -> bool:
         """Return whether a file or page is still on the station.
 
+        Args:
+            is_inherited: Whether a station of another name has released it.
+
         Raises:
-            FileError: Its directory is missing or unreadable, and the station was not rebuilt.
+            FileError: Its directory is missing or unreadable, and the station was neither rebuilt nor replaced.
         """
         parent, name = os.path.split(path)
         try:
             with safe_directories.open_directory(parent) as directory:
                 return exists_in(directory, name, path)
         except FileMissing as error:
-            if path.startswith(self.state_dir + "/") and not os.path.isdir(self.work_directory):
+            has_delivered = os.path.isdir(self.work_directory)
+            if path.startswith(self.state_dir + "/") and not has_delivered:
+                return False
+            has_created_parent = has_delivered and os.path.dirname(parent) == self.directory
+            if is_inherited and not has_created_parent:
                 return False
             raise FileMissing(
                 f"{parent}: the directory is missing, so it is unknown what has been taken from it; mount it, or "

@@ -88,6 +88,8 @@ class InspectRequest(TypedDict):
     """The paths of the files and pages that were still on the station at the last run."""
 
     waiting: list[str]
+    #: Those of a station that has left the inventory. This one may be its replacement, or the same under a new name.
+    inherited: list[str]
 
 
 class Work(TypedDict):
@@ -114,6 +116,7 @@ class Station(TypedDict):
     work: dict[str, Work]
     #: Those of the requested paths that exist. If their directory is missing or cannot be read, the step fails or,
     #: below a state directory without working directories, finds none: a share that is not mounted is not emptied.
+    #: An inherited path is also not found if this station has never created its directory.
     waiting: list[str]
     #: By file name, the SHA-256 fingerprint of each certificate in CERTIFICATES; empty if the file has none.
     certificates: dict[str, str]

@@ -46,12 +46,14 @@ def _inspect(layout: Layout, request: protocol.InspectRequest) -> protocol.Stati
         path = os.path.join(layout.work_directory, name)
         if is_work_name(name) and os.path.isdir(path) and not os.path.islink(path):
             work[name] = WorkDirectory(path).describe()
+    waiting = [path for path in request["waiting"] if layout.is_waiting(path)]
+    waiting += [path for path in request["inherited"] if layout.is_waiting(path, is_inherited=True)]
     return protocol.Station(
         time=times.format_time(times.now()),
         directory=layout.directory,
         work_directory=layout.work_directory,
         work=work,
-        waiting=[path for path in request["waiting"] if layout.is_waiting(path)],
+        waiting=waiting,
         certificates=address_book.read_fingerprints(layout),
     )
 

@@ -198,12 +198,16 @@ def _require_usable(task: _Task, settings: Settings) -> None:
 
 
 def _inspect_station(task: _Task, people: People) -> protocol.Station:
-    waiting: list[str] = []
+    request = protocol.InspectRequest(waiting=[], inherited=[])
     for person in people.by_id.values():
         for delivery in person.deliveries:
-            if not delivery.is_in_progress and (delivery.station == task.host or delivery.station not in task.hosts):
-                waiting += delivery.waiting
-    station = task.call(protocol.INSPECT, protocol.InspectRequest(waiting=waiting)).relay
+            if delivery.is_in_progress:
+                continue
+            if delivery.station == task.host:
+                request["waiting"] += delivery.waiting
+            elif delivery.station not in task.hosts:
+                request["inherited"] += delivery.waiting
+    station = task.call(protocol.INSPECT, request).relay
     with explain_malformed_reply("its files"):
         canonical.check_fields(station, _STATION_FIELDS, "the reply")
         times.parse(station["time"])

@@ -44,9 +44,9 @@ class Station:
         """Run one step."""
         return _people_keys.run(HostTask({"state_dir": str(self.state), "directory": self.option}, check, step, relay))
 
-    def inspect(self, *waiting: object) -> dict:
+    def inspect(self, *waiting: object, inherited: tuple[object, ...] = ()) -> dict:
         """Return the station's state."""
-        return self.run("inspect", {"waiting": list(map(str, waiting))}).relay
+        return self.run("inspect", {"waiting": list(map(str, waiting)), "inherited": list(map(str, inherited))}).relay
 
     def change(self, **changes: object) -> dict[str, str]:
         """Make changes, and return the class of each error by its subject."""

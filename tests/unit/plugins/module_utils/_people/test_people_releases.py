@@ -194,6 +194,24 @@ def test_a_missing_directory_does_not_count_as_emptied(tmp_path, directory):
     assert station.change(withdraw=[str(station.file("a"))]) == {str(station.file("a")): "FileMissing"}
 
 
+def test_a_replacement_station_needs_no_directory_of_the_former_one(tmp_path):
+    station = Station(tmp_path, tmp_path / "share")
+    assert station.inspect(inherited=(station.file("a"),))["waiting"] == []
+
+    station.deliver(station.prepare("b"))
+    assert station.inspect(inherited=(tmp_path / "former" / "files" / "a.p12",))["waiting"] == []
+
+
+def test_a_renamed_station_finds_its_files_and_notices_a_missing_directory(tmp_path):
+    station = Station(tmp_path, tmp_path / "share")
+    station.deliver(station.prepare("a"))
+    assert station.inspect(inherited=(station.file("a"),))["waiting"] == [str(station.file("a"))]
+
+    shutil.rmtree(station.directory / "files")
+    with pytest.raises(FileMissing, match="mount it"):
+        station.inspect(inherited=(station.file("a"),))
+
+
 def test_a_rebuilt_station_has_nothing_and_inspection_creates_nothing(station):
     state = station.inspect(station.file("a"))
     assert (state["work"], state["waiting"], state["certificates"]) == ({}, [], {})
