@@ -66,7 +66,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.StorageReply | 
     if os.path.isdir(state_dir):
         remaining = sorted(os.listdir(state_dir))
         if remaining:
-            warnings.append(f"{state_dir} was not removed, because it still contains {join_first(remaining, 10)}")
+            warning = f"{state_dir} was not removed, because it still contains {join_first(remaining, 10)}"
+            if "people" in remaining:
+                warning += f". Take any files and pages that people still need, then delete {state_dir}/people"
+            warnings.append(warning)
     return FlowResult(bool(files), [], warnings=warnings)
 
 

@@ -26,6 +26,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evide
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
+#: The reason why a key that someone else has does not end with its host.
+DELIVERED = "the key was exported or delivered"
+
 
 @dataclass(frozen=True)
 class RetiringHost:
@@ -126,7 +129,7 @@ def _explain_outliving(
         "the host has not proven that it has the key": certified - key_ids,
         "the key was removed from the host earlier": (key_ids - used_on_host) & movements.removed,
         "the key was imported from a PKCS#12 file": imported,
-        "the key was exported or delivered": key_ids & past.history.exported,
+        DELIVERED: key_ids & past.history.exported,
     }
     reasons = {}
     for reason, outliving_key_ids in key_ids_by_reason.items():

@@ -41,6 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     host_keys,
     retiring_cas,
     retiring_keys,
+    retiring_stations,
     revocations,
     shared_hsm_keys,
     unseen_hosts,
@@ -86,6 +87,7 @@ class _Plan:
         keeps_state: Whether the state directory stays, because it may be another host's.
         missing: The declared locations at which the search has found no key.
         ca_keys: A line for each CA's key that stays.
+        people: A line for each delivery that a station leaves behind, and what to do.
         staying, omissions: The other keys on the host, and what its search has skipped.
     """
 
@@ -100,6 +102,7 @@ class _Plan:
     keeps_state: bool = False
     missing: list[str] = field(default_factory=list)
     ca_keys: list[str] = field(default_factory=list)
+    people: list[str] = field(default_factory=list)
     staying: list[str] = field(default_factory=list)
     omissions: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
@@ -211,6 +214,8 @@ def _plan_hosts(
         for locations in holders.find_proven_locations(evidence, host).values():
             plan.locations += locations
         plan.warnings += host_keys.warn_if_no_keys_known(task.vault, host, {*ending, *keys.outliving})
+    if retiring_stations.may_have_people(hosts, survey, plan.locations, plan.outliving):
+        plan.people = retiring_stations.describe_deliveries(task.vault, hosts)
     key_notes.add_certificates(task.vault, host_keys.list_certificates(search, plan.ending))
     return plan
 
@@ -328,6 +333,7 @@ def _format_report(
         ("Not removed, because other hosts use them", left_to_others),
         ("Not found, so not destroyed by this run", plan.missing),
         ("Not removed, because they are keys of CAs", plan.ca_keys),
+        ("People whose deliveries were open at the last run of people", plan.people),
         ("Other keys, which stay on the host", plan.staying),
         ("LUKS volumes, whose keyslots are left alone", plan.volumes),
         *revoked.list_sections(task.check_mode, updates_members=False),

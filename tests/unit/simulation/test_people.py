@@ -312,3 +312,22 @@ def test_a_delivery_that_is_killed_at_any_point_ends_in_one_file():
     last = next(number for number in itertools.count(1) if not _deliver_with_kill(number))
 
     assert last > 20
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("check_mode", [False, True])
+def test_retiring_the_station_names_the_people_with_open_deliveries(staff_site, check_mode):
+    served = staff_site.staff.hire()
+    waiting = staff_site.supply()
+    staff_site.take(served)
+    _succeed(staff_site, **staff_site.order(waiting, "new_device"))
+    variables = {"keyops_host": staff_site.staff.station.name, "keyops_reason": "replaced"}
+
+    outcome = staff_site.simulation.run(Run("retire_host", variables, check_mode=check_mode))
+
+    assert outcome.succeeded, outcome.message
+    assert f"{waiting.id}: the history is unfinished" in outcome.screen
+    assert f"{waiting.id}: take " in outcome.screen
+    assert all(name in outcome.screen for name in staff_site.list_names("pages"))
+    assert f"{served.id}: " not in outcome.screen
+    assert "delete people/ in the state directory" in outcome.screen
