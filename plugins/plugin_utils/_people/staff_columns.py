@@ -25,7 +25,7 @@ ALL = tuple(_HEADERS)
 _LIKE_LEFT = re.compile(r"(date)?(left|leaving|leave|exit|termination|departure)(date|on|at)?|enddate|lastday")
 
 
-def rename(headers: Sequence[str]) -> list[str]:
+def normalize(headers: Sequence[str]) -> list[str]:
     """Return the headers without spaces and punctuation, and those of known columns as the columns' names."""
     spellings = [re.sub(r"[\W_]", "", header.casefold()) for header in headers]
     columns = {}

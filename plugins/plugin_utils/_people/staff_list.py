@@ -132,7 +132,7 @@ def _read_file(path: str) -> tuple[Iterator[_Record], list[str]]:
         raise OptionError("it is encrypted with ansible-vault; decrypt it, or list the people in an encrypted variable")
 
     text, is_unicode = csv_tables.decode_text(existing.content)
-    table = csv_tables.find_table(text, staff_columns.REQUIRED, staff_columns.rename)
+    table = csv_tables.find_table(text, staff_columns.REQUIRED, staff_columns.normalize)
     if table is None:
         raise OptionError("it has no header with the columns id, name and email; name them so in its first line")
     if repeated := staff_columns.list_repeated(table.columns):
@@ -171,7 +171,7 @@ def _read_dictionaries(items: Sequence[object]) -> tuple[Iterator[_Record], list
 def _convert_dictionary(place: str, item: object) -> _Record:
     if not isinstance(item, Mapping):
         return _Record(place, {}, "it is not a dictionary; give id, name and email")
-    columns = staff_columns.rename([str(key) for key in item])
+    columns = staff_columns.normalize([str(key) for key in item])
     cells = dict(zip(columns, item.values()))
     if repeated := staff_columns.list_repeated(columns):
         return _Record(place, cells, f"it has {' and '.join(repeated)} twice; remove one")
