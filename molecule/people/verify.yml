@@ -31,5 +31,5 @@
 
     - name: Check the totals
       ansible.builtin.assert:
-        that: "'5 people are listed: 5 have current keys' in run.stdout"
+        that: "'People: 5 listed, 5 with current keys' in run.stdout"
         fail_msg: "{{ run.stdout_lines }}"

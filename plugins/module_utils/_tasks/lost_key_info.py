@@ -111,6 +111,7 @@ def _build_inspection_options(params: protocol.Options) -> inspection.Options:
         "authorized_keys": [],
         "volumes": None,
         "spool": False,
+        "_people": False,
     }
 
 

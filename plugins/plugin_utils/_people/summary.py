@@ -85,8 +85,8 @@ def format_lines(run: PeopleRun) -> list[str]:
     """Return the summary."""
     totals = count(run)
     lines = [
-        f"{totals['listed']} people are listed: {totals['with_keys']} have current keys, {totals['left']} have left, "
-        f"{totals['failed']} have a problem."
+        f"People: {totals['listed']} listed, {totals['with_keys']} with current keys, {totals['left']} left, "
+        f"{totals['failed']} with a problem."
     ]
     prefix = "(check mode) " if run.host.check_mode else ""
     for event, subjects in run.progress["events"].items():
