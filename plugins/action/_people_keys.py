@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import MATCH_VAULT
@@ -41,6 +42,8 @@ class ActionModule(LifecycleAction):
     def _validate_options(self) -> dict[str, Any]:
         """Leave the list, the entries and the issuer to their own readers, which name all mistakes at once."""
         options = self._user_options
+        if not isinstance(options.get("keys", []), (list, tuple, type(None))):
+            raise OptionError("keys: keyops_people_keys must be a list, like [{purpose: smime_encryption}]")
         self._user_options = {name: value for name, value in options.items() if name not in _READ_LATER}
         try:
             params = super()._validate_options()

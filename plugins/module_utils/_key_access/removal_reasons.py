@@ -65,7 +65,7 @@ def would_suffice(kinds: Iterable[type[RemovalEvidence]], *, is_ca: bool, only_s
 
 
 def _suffices(kind: type[RemovalEvidence], is_ca: bool, only_signs: bool) -> bool:
-    if kind is removal_evidence.AcceptedLoss:
+    if kind in (removal_evidence.AcceptedLoss, removal_evidence.UndeliveredKey):
         return not is_ca
     if _REASONS[kind] is Reason.SUPERSEDED:
         return only_signs and not is_ca

@@ -87,6 +87,15 @@ def find_proven_locations(evidence: KeyEvidence, host: str) -> dict[str, tuple[s
     return locations
 
 
+def find_origins(evidence: KeyEvidence) -> dict[str, set[tuple[str, str]]]:
+    """Return, by key ID, each host and location at which the key was archived or registered."""
+    origins: dict[str, set[tuple[str, str]]] = {key_id: set() for key_id in evidence.key_ids}
+    if origins:
+        for proof in evidence.proofs:
+            origins[proof.key_id].add((proof.host, proof.location))
+    return origins
+
+
 def select_proven_at(evidence: KeyEvidence, host: str, location: str) -> frozenset[str]:
     """Return the keys that were proven to be at a location of the host, or were to replace the key there.
 

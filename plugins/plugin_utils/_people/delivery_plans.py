@@ -102,16 +102,20 @@ def withdraw_outdated(person: Person, wanted: Wanted) -> Person:
 
 
 def discard_unused_keys(person: Person, observed: Observed) -> Person:
-    """Note the keys that will never reach a file, and have their certificates revoked."""
+    """Note the keys that will never reach a file, and have their certificates revoked.
+
+    The station's word selects no key: it could name any other host's.
+    """
     unused: set[str] = set()
     for delivery in person.deliveries:
         if delivery.is_in_progress or delivery.is_history:
             continue
         work = observed.get_work(delivery)
-        found = {*observed.list_expected(delivery).values(), *(work["keys"].values() if work else ())}
+        claims = [*observed.list_expected(delivery).items(), *(work["keys"].items() if work else ())]
+        found = {key_id for location, key_id in claims if observed.is_generated_at(location, key_id)}
         unused |= found - {key.key_id for key in delivery.keys}
 
-    new_ids = sorted(unused - {"", *person.unused_key_ids})
+    new_ids = sorted(unused - set(person.unused_key_ids))
     person = replace(person, unused_key_ids=(*person.unused_key_ids, *new_ids))
     return person.with_revocations(Revocation(key_id, CESSATION) for key_id in new_ids)
 

@@ -60,7 +60,7 @@ def _remove_keys(run: PeopleRun, ended: Sequence[tuple[Person, Delivery]]) -> No
     for person, delivery in ended:
         work = run.observed.get_work(delivery)
         if work:
-            removals.update(people_evidence.collect_leftovers(delivery, work))
+            removals.update(people_evidence.collect_leftovers(delivery, work, run.observed.origins))
             owners.update(dict.fromkeys(work["keys"], person.id))
     if not removals:
         return

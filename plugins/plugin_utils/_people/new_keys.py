@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
@@ -222,9 +223,7 @@ def _select_own_keys(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Parcel]:
     So a key that was put there is not handed over, and a signing key reaches no second file.
     """
     key_ids = [key["key_id"] for parcel in parcels for key in parcel.keys]
-    locations: dict[str, set[tuple[str, str]]] = {key_id: set() for key_id in key_ids}
-    for proof in KeyEvidence(run.host.vault, key_ids).proofs if key_ids else ():
-        locations[proof.key_id].add((proof.host, proof.location))
+    locations = holders.find_origins(KeyEvidence(run.host.vault, key_ids))
 
     own = []
     for parcel in parcels:

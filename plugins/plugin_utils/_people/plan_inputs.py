@@ -48,6 +48,7 @@ class Observed:
         hosts: All hosts of the inventory.
         other_stations: The hosts in service, apart from this one. Their deliveries are left to their own runs.
         expected: By location, the archived keys that the vault expects on the station.
+        origins: By the ID of each key in a working directory, the hosts and locations at which it was proven.
         owners_with_keys: The normalized owners of archived keys. It is complete only if the list has new rows.
         adoptable: By normalized ID, the keys that a person already has, and that may count as current.
     """
@@ -59,6 +60,7 @@ class Observed:
     hosts: Collection[str] = ()
     other_stations: Collection[str] = ()
     expected: Mapping[str, str] = field(default_factory=dict)
+    origins: Mapping[str, Collection[tuple[str, str]]] = field(default_factory=dict)
     owners_with_keys: Collection[str] = ()
     adoptable: Mapping[str, Sequence[DeliveredKey]] = field(default_factory=dict)
 
@@ -79,6 +81,10 @@ class Observed:
     def get_work(self, delivery: Delivery) -> Work | None:
         """Return the state of a delivery's working directory, or None if the station has none."""
         return self.station["work"].get(delivery.token)
+
+    def is_generated_at(self, location: str, key_id: str) -> bool:
+        """Return whether the station has proven a key at this location, and no host anywhere else."""
+        return set(self.origins.get(key_id, ())) == {(self.host, location)}
 
     def list_expected(self, delivery: Delivery) -> dict[str, str]:
         """Return those of the expected keys that are in a delivery's working directory."""

@@ -6,6 +6,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Mapping
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
     RemovalEvidence,
     UndeliveredKey,
@@ -28,16 +30,22 @@ def collect_delivered(delivery: Delivery, work: Work) -> dict[str, DerivedRemova
     return removals
 
 
-def collect_leftovers(delivery: Delivery, work: Work) -> dict[str, DerivedRemoval]:
+def collect_leftovers(
+    delivery: Delivery, work: Work, origins: Mapping[str, Collection[tuple[str, str]]]
+) -> dict[str, DerivedRemoval]:
     """Return, by location, the removal of each key file of a delivery that is no longer in progress.
 
     No file with such a key was released, because key files are removed first. A recovered key was in use, so only its
-    archive can justify its removal.
+    archive can justify its removal. The same applies to a key that was put there from elsewhere.
+
+    Args:
+        origins: By key ID, the hosts and locations at which the vault has seen it proven.
     """
     removals = {}
     for location, key_id in work["keys"].items():
         evidence: tuple[RemovalEvidence, ...] = ()
-        if not delivery.is_history and not delivery.is_in_progress:
+        is_from_elsewhere = any(proven_at != location for _host, proven_at in origins.get(key_id, ()))
+        if not (delivery.is_history or delivery.is_in_progress or is_from_elsewhere):
             evidence = (UndeliveredKey(key_id, delivery.token),)
         if key_id:
             removals[location] = DerivedRemoval(key_id, evidence)

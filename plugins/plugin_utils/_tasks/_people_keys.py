@@ -18,7 +18,7 @@ those tasks, and calls this again with their results. The vault has all the stat
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -35,9 +35,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people as ledger_people
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
@@ -135,6 +136,7 @@ def _prepare(task: _Task) -> PeopleRun:
         params["reason"] or "",
         params["departures"],
     )
+    expected = location_notes.find_expected(task.vault, task.host)
     observed = Observed(
         now,
         task.host,
@@ -142,7 +144,8 @@ def _prepare(task: _Task) -> PeopleRun:
         people,
         task.hosts,
         _find_other_stations(task, people),
-        location_notes.find_expected(task.vault, task.host),
+        expected,
+        _find_origins(task, station, expected),
     )
     observed = _add_archived_keys(task, observed, staff.rows, settings, warnings)
 
@@ -216,6 +219,16 @@ def _inspect_station(task: _Task, people: People) -> protocol.Station:
             for key_id in filter(None, work["keys"].values()):
                 canonical.check_digest(str(key_id))
     return station
+
+
+def _find_origins(
+    task: _Task, station: protocol.Station, expected: Mapping[str, str]
+) -> dict[str, set[tuple[str, str]]]:
+    """Return where each key was proven that is in a working directory, or is expected in one."""
+    key_ids = {key_id for location, key_id in expected.items() if location.startswith(station["work_directory"])}
+    for work in station["work"].values():
+        key_ids.update(filter(None, work["keys"].values()))
+    return holders.find_origins(KeyEvidence(task.vault, key_ids))
 
 
 def _find_other_stations(task: _Task, people: People) -> set[str]:

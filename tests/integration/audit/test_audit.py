@@ -48,6 +48,7 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
     assert world.list_findings() == sorted(world.expected)
     # Tokens are in test_audit_tokens.py: these hosts have none. No host lies here, has lost a key, or asks for one.
     # Agents prove nothing. Banned and returned keys are in test_compromise.py, and volumes in test_disk_audit.py.
+    # Incidents are in test_unfinished_incidents.py, and delivered keys in test_deliveries.py.
     assert {kind.id for kind in finding_kinds.KINDS} - {kind for kind, *dummy in world.expected} == {
         "KL025",
         "KL030",
@@ -78,6 +79,9 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
         "KL055",
         "KL056",
         "KL057",
+        "KL058",
+        "KL059",
+        "KL060",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []

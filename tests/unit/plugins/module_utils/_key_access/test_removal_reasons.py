@@ -35,6 +35,7 @@ RELAYED = {
     facts.ProvenSuccessor(KEY, OTHER): [None, Reason.SUPERSEDED, None],
     facts.RetiredHolder(KEY, "web1", ("web2",)): [None, Reason.SUPERSEDED, None],
     facts.UnusedSuccessor(KEY, "/a.key.next"): [Reason.NEVER_USED] * 3,
+    facts.UndeliveredKey(KEY, "0123"): [Reason.NEVER_USED, Reason.NEVER_USED, None],
 }
 REASONS = {
     **RELAYED,

@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names, orders, plans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Mistake, Row, StaffList
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import people_evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 ANNA = Row("007", "Anna", ("anna@example.com",))
@@ -358,12 +359,29 @@ def test_keys_that_were_started_for_another_address_are_discarded():
     company = Company(ANNA)
     company.run(stage=Stage.STARTED)
     (work,) = company.work.values()
-    work["keys"]["mail.key"] = "a" * 64
+    work["keys"].update({"mail.key": "a" * 64, "sign.key": "b" * 64, "other.key": "c" * 64})
+    # The station only claims the other two keys.
+    company.observed["origins"] = {"a" * 64: {("station", "mail.key")}, "b" * 64: {("web1", "www.key")}}
     company.rows[0] = replace(ANNA, addresses=("corrected@example.com",))
     plan = company.plan()
     assert plan.people["007"].after.unused_key_ids == ("a" * 64,)
     assert list_revocations(plan) == {("a" * 64, CESSATION)}
     assert list_started(plan) == {"007": [(Cause.JOINED, BOTH)]}
+
+
+def test_key_file_is_removed_only_with_evidence():
+    company = Company(ANNA)
+    company.run(stage=Stage.WRITTEN)
+    (delivery,) = company.people.by_id["007"].deliveries
+    key_id = company.get_key_id("sign")
+    work = {"keys": {"sign.key": key_id}, "digest": delivery.digest, "is_released": False}
+    withdrawn = replace(delivery, is_withdrawn=True)
+
+    assert people_evidence.collect_delivered(delivery, work)["sign.key"].evidence
+    assert not people_evidence.collect_delivered(delivery, {**work, "digest": ""})["sign.key"].evidence
+    assert people_evidence.collect_leftovers(withdrawn, work, {})["sign.key"].evidence
+    assert not people_evidence.collect_leftovers(delivery, work, {})["sign.key"].evidence
+    assert not people_evidence.collect_leftovers(withdrawn, work, {key_id: {("web1", "www.key")}})["sign.key"].evidence
 
 
 def test_people_and_files_of_another_station_are_left_to_it():
