@@ -35,7 +35,9 @@ def test_rules_receive_declarations_and_create_none():
     files = [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if creating.search(path.read_text())]
     rules = {path.name for path in files if path.parent.name not in ("_items", "_ansible", "_tasks")}
     # On behalf of plugins; for a successor; for the items that validate and prepare evaluate without secrets.
-    assert rules == {"declared_keys.py", "rotation_items.py", "item_checks.py", "host_preparation.py"}
+    of_inventory = {"declared_keys.py", "rotation_items.py", "item_checks.py", "host_preparation.py"}
+    # No plugin has the items of people, which are built from a row and an entry.
+    assert rules == of_inventory | {"key_entries.py", "new_keys.py"}
 
 
 def test_a_declaration_is_frozen():
