@@ -63,6 +63,7 @@ TABLE = {
     "lift": CONTROLLER,
     "merge": CONTROLLER,
     "migrate": CONTROLLER,
+    "people": HOSTS_WITH_WORK,
     "prepare": ANY_HOSTS,
     "protect": CONTROLLER,
     "prove": CONTROLLER,
@@ -84,7 +85,7 @@ TABLE = {
 }
 #: Any attempt to contact one of these hosts fails, because the connection plugin does not exist.
 UNREACHABLE = """
-mail1 keyops_keys=[] keyops_exports=[] keyops_recovery_groups=[]
+mail1 keyops_keys=[] keyops_people=[] keyops_exports=[] keyops_recovery_groups=[]
 mail2
 localhost
 [all:vars]
