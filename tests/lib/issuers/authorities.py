@@ -6,11 +6,13 @@
 
 from __future__ import annotations
 
+import datetime
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 from key_files.made_keys import generate_rsa_key
 from plays.story import openssl
 
@@ -59,6 +61,23 @@ def authority(folder: Path, above: CaFiles | None = None, days: int = 30, **exte
         chain += above.certificate.read_bytes()
     ca.certificate.write_bytes(chain)
     return ca
+
+
+def backdate(root: CaFiles, days: int) -> None:
+    """Sign the certificate of a root CA again, so that it became valid this many days earlier."""
+    old = x509.load_pem_x509_certificate(root.certificate.read_bytes())
+    builder = x509.CertificateBuilder(
+        issuer_name=old.issuer,
+        subject_name=old.subject,
+        public_key=old.public_key(),
+        serial_number=old.serial_number,
+        not_valid_before=old.not_valid_before_utc.replace(tzinfo=None) - datetime.timedelta(days=days),
+        not_valid_after=old.not_valid_after_utc.replace(tzinfo=None),
+        extensions=list(old.extensions),
+    )
+    key = load_pem_private_key(root.key.read_bytes(), None)
+    certificate = builder.sign(key, old.signature_hash_algorithm)
+    root.certificate.write_bytes(certificate.public_bytes(PEM))
 
 
 def create_csr(folder: Path, name: str, *extensions: str, subject: str = "", kind: list[str] | None = None) -> str:

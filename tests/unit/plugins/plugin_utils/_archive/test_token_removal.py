@@ -14,6 +14,7 @@ from contextlib import closing
 from dataclasses import replace
 
 import pytest
+from issuers import authorities
 from rotation import removal_site, renewing
 
 from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_options
@@ -273,9 +274,13 @@ def test_due_key_gets_no_successor_and_the_remedy_works(first, options):
 @pytest.mark.system
 @pytest.mark.parametrize("is_key_due", [False, True])
 def test_due_certificate_is_renewed_for_the_same_key(first, monkeypatch, is_key_due):
-    _second, key_id, issuer = share_certified(first)
+    # The token's helper process reads the real clock, so the first certificates are issued in the past.
+    first.ca = authorities.authority(first.directory / "older-ca", days=90)
+    authorities.backdate(first.ca, days=30)
+    with monkeypatch.context() as past:
+        removal_site.advance_clock(past, -19 * 86400)
+        _second, key_id, issuer = share_certified(first)
     certificate = (first.key_dir / "www.pem").read_text()
-    removal_site.advance_clock(monkeypatch, 19 * 86400)
     roles = renewing.Roles(first.host)
     result = roles.rotate(first.keys, issuer=issuer, key_ids=[key_id] if is_key_due else [])
     assert not result.get("failed"), result["msg"]
