@@ -54,7 +54,10 @@ def check_status_shows_unfinished_incidents(step: Transition) -> Iterator[str]:
     variables = step.run.variables
     host = variables.get("keyops_compromised_host")
     if step.outcome.succeeded:
-        named = {*variables.get("keyops_compromised_keys", ()), host, *variables.get("keyops_host", "").split(",")}
+        retired = variables.get("keyops_host", [])
+        if isinstance(retired, str):
+            retired = retired.split(",")
+        named = {*variables.get("keyops_compromised_keys", ()), host, *retired}
         require(subjects.isdisjoint(named - {""}), "4: never finished", f"the status still asks for {status['next']}")
         yield "4: a finished incident leaves the status"
     elif step.run.playbook == "compromise":
