@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Takes __keyops_history. The module reads both results, and the role fails at its end, so that other people are served.
+# Takes __keyops_history. After an error, the role fails at its end, so that other people are served.
 - name: Create the recovery request, unless it is open
   keyops.lifecycle.recovery_request:
     vault: "{{ lookup('keyops.lifecycle.vault', 'restorer') }}"
@@ -18,7 +18,7 @@
     letters_dir: "{{ keyops_letters_dir | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_history_request
-  failed_when: false
+  failed_when: false  # _people_keys reports the error as this person's problem
 
 - name: Recover the keys, if the agents have approved
   keyops.lifecycle.key_recovery:
@@ -30,7 +30,7 @@
     letters_dir: "{{ keyops_letters_dir | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
   register: __keyops_history_recovery
-  failed_when: false
+  failed_when: false  # _people_keys reports the error as this person's problem
   when: __keyops_history_request.request_id is defined and __keyops_history_request is not changed
 
 - name: Keep the results
