@@ -37,7 +37,7 @@ iPhone and iPad
 Keep your old keys and certificates, even after they have expired. Mail and
 files that were encrypted to an old key open only with that key.
 
-Whoever has both the file and this page can use your keys. Keep them apart.
+Anyone with both the file and this page can use your keys. Keep them apart.
 After the last import, delete the file and destroy this page. If you lose a
 device, or if someone else may have seen this page, tell your help desk at once.
 """

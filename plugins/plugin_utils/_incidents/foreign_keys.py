@@ -160,7 +160,8 @@ class Ownership:
 
         kept = {}
         for item in files:
-            path, key_id = item.key.path, str(item.key.key_id)
+            path = item.key.path
+            key_id = str(item.key.key_id)
             foreign_id = key_id if self._is_foreign(key_id) else item.declared.key_id
             if foreign_id and self._is_foreign(foreign_id) and key_id not in self._own:  # 1
                 kept[path] = KeptFile(path, key_id, frozenset(self._others[foreign_id]), is_foreign=True)

@@ -188,7 +188,7 @@ class OwnerKeys:
 
     Attributes:
         owners: The normalized names whose keys end.
-        addresses: The normalized names whose personal certificates end, whoever owns the key.
+        addresses: The normalized names whose personal certificates end, regardless of the key's owner.
         key_ids: The owner's keys.
         certificates: The unexpired certificates to revoke.
         mentions: The unexpired certificates that have the owner's address, but are a server's, a CA's or a team's.

@@ -37,7 +37,7 @@ OPTIONS = ("purpose", "usage", "algorithm", "issuer", "request")
 REQUEST_OPTIONS = ("extended_key_usage", "extensions", "subject")
 #: The list gives the commonName and the emailAddress.
 _PERSONAL_ATTRIBUTES = ("2.5.4.3", "1.2.840.113549.1.9.1")
-#: With these, whoever can edit the list could obtain the certificate of a server, or answer for the CA.
+#: With these, an editor of the list could obtain the certificate of a server, or answer for the CA.
 _SERVER_PURPOSES = ("serverAuth", "secureShellServer", "pkinitKdc", "OCSPSigning")
 _PURPOSE_NAMES = {oid: name for name, oid in usages.EXTENDED_KEY_USAGES.items()}
 #: ub-common-name (RFC 5280 appendix A.1). Some CAs count bytes.

@@ -44,7 +44,7 @@ def refuse_unrecoverable(
                 Removal(note.device, note.key_id, reason, note.sealed_key, is_signing_key=False, is_waived=False)
             )
 
-    verdicts = removal_check.judge(host.vault, recovery_groups, host.read_inventory_groups, removals)
+    verdicts = removal_check.evaluate(host.vault, recovery_groups, host.read_inventory_groups, removals)
     for disk in disks:
         verdict = verdicts.get(disk.item["device"], NotArchivedRefused("the volume has no current disk key"))
         if not isinstance(verdict, RecoverableArchive):

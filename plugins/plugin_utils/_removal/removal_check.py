@@ -66,7 +66,7 @@ def confirm(
     Raises:
         KeyopsError: A removal is refused. The error has the first refusal's class and the first refusals' messages.
     """
-    verdicts = judge(vault, recovery_groups, read_inventory_groups, removals).values()
+    verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals).values()
     refusals = [verdict for verdict in verdicts if isinstance(verdict, KeyopsError)]
     if refusals:
         error_class = type(refusals[0])
@@ -86,11 +86,11 @@ def find_refusals(
     vault: Vault | None, recovery_groups: _Groups, read_inventory_groups: ReadGroups, removals: Sequence[Removal]
 ) -> dict[str, KeyopsError]:
     """Return, by key location, an error for each key that must stay on its host because it may not be recoverable."""
-    verdicts = judge(vault, recovery_groups, read_inventory_groups, removals)
+    verdicts = evaluate(vault, recovery_groups, read_inventory_groups, removals)
     return {location: verdict for location, verdict in verdicts.items() if isinstance(verdict, KeyopsError)}
 
 
-def judge(
+def evaluate(
     vault: Vault | None, recovery_groups: _Groups, read_inventory_groups: ReadGroups, removals: Sequence[Removal]
 ) -> dict[str, RecoverableArchive | KeyopsError]:
     """Return, by location, the evidence or the refusal for each key that needs an archive.
@@ -120,9 +120,11 @@ def judge(
     verdicts: dict[str, RecoverableArchive | KeyopsError] = {}
     for removal in removals:
         refusal = _find_archive_refusal(removal, archives, of_task, removal.key_id in destroyed)  # 2
-        verdict = refusal or _judge_quorum(removal, archives, of_task)  # 3
+        verdict = refusal or _evaluate_quorum(removal, archives, of_task)  # 3
         if isinstance(verdict, RecoverableArchive) and of_inventory is not of_task:
-            verdict = _judge_quorum(removal, archives, of_inventory)  # another host's group may report agents as lost
+            verdict = _evaluate_quorum(
+                removal, archives, of_inventory
+            )  # another host's group may report agents as lost
         verdicts[removal.key] = verdict
     return verdicts
 
@@ -196,7 +198,7 @@ def _find_archive_refusal(
     return None
 
 
-def _judge_quorum(
+def _evaluate_quorum(
     removal: Removal, archives: ConfirmedArchives, rosters: _RosterCache
 ) -> RecoverableArchive | KeyopsError:
     """Return the evidence that the available recovery agents can recover a key to be removed, or else an error."""

@@ -219,7 +219,8 @@ class DestinationTokens:
             token.objects = objects.survey(token.session)
             for key in token.list_private_keys(None):
                 if key.key_id == source.key_id:
-                    label, object_id = key.label, key.object_id
+                    label = key.label
+                    object_id = key.object_id
             return further_certificates.complete(token, source, label, object_id, check_mode)
 
     def _get_destination_token(self, spec: ExportSpec) -> OpenToken:
