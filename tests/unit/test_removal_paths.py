@@ -258,7 +258,7 @@ CHECKERS = {
         ("plugin_utils/_removal/retirement_evidence.py", "collect"),
     },
     "AcceptedLoss": {("plugin_utils/_rotation/rotation_evidence.py", "collect")},
-    "RecoverableArchive": {("plugin_utils/_removal/removal_check.py", "_judge_quorum")},
+    "RecoverableArchive": {("plugin_utils/_removal/removal_check.py", "_evaluate_quorum")},
     "VerifiedExport": {
         ("plugin_utils/_removal/delivery_evidence.py", "_find_copies"),
         ("plugin_utils/_removal/people_evidence.py", "collect_delivered"),
