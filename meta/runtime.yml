@@ -18,6 +18,8 @@ plugin_routing:
 action_groups:
   # Every module of the collection.
   all:
+    - _require_reachable
+    - _fail
     - _people_keys
     - private_key
     - private_key_info

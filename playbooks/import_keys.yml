@@ -54,7 +54,6 @@
       when: not (keyops_strict | default(false) | bool)
 
     - name: Fail if the import is incomplete
-      keyops.lifecycle.inventory_check:
-      vars:
-        __keyops_fails_with: "{{ [__keyops_imported] }}"
+      keyops.lifecycle._fail:
+        failures: "{{ [__keyops_imported] }}"
       when: __keyops_imported.error_class is defined

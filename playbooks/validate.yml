@@ -41,9 +41,8 @@
           not checked: "{{ __keyops_validated.unchecked }}"
 
     - name: Fail if there is a mistake
-      keyops.lifecycle.inventory_check:
-      vars:
-        __keyops_fails_with:
+      keyops.lifecycle._fail:
+        failures:
           - msg: The inventory has {{ __keyops_validated.mistakes | length }} mistake(s). Correct those that are listed above.
             error_class: InventoryMistake
       when: __keyops_validated.mistakes | length > 0

@@ -25,16 +25,14 @@
     __keyops_in_lockstep: true
 
 - name: Fail the hosts that failed in their batch
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with: "{{ [dict(__keyops_host_error, msg=__keyops_host_failure)] }}"
+  keyops.lifecycle._fail:
+    failures: "{{ [dict(__keyops_host_error, msg=__keyops_host_failure)] }}"
   when: __keyops_host_failure | default(none) is not none and not __keyops_service_down | default(false)
 
 # Later plays must not assume that the hosts that were not started have their keys.
 - name: End the run if a service did not come back
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with:
+  keyops.lifecycle._fail:
+    failures:
       - error_class: "{{ __keyops_host_error.error_class | default('ServiceError', true) }}"
         remedies: "{{ __keyops_host_error.remedies | default([]) }}"
         msg: "{{ __keyops_host_failure | default('A service did not come back. See the error above.', true) }}"
@@ -42,9 +40,8 @@
   when: __keyops_service_down | default(false)
 
 - name: Fail the hosts that did not finish their batch
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with:
+  keyops.lifecycle._fail:
+    failures:
       - error_class: HostError
         msg: This host failed or became unreachable. See the error above.
   when: not __keyops_batch_succeeded | default(false)

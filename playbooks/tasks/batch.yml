@@ -51,12 +51,8 @@
       when: (lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([])) != [] or keyops_tokens | default([]) != []
 
     - name: Fail if the host is unreachable
-      keyops.lifecycle.inventory_check:
-      vars:
-        __keyops_excuses_offline_host: true  # the role decides whether it needs such a host
-        __keyops_fails_with:
-          - error_class: HostError
-            msg: "the host is unreachable: {{ __keyops_connection.msg | default('see above') }}"
+      keyops.lifecycle._require_reachable:
+        cause: "{{ __keyops_connection.msg | default('see above') }}"
       when: __keyops_connection is unreachable
 
     - name: Run the role

@@ -8,6 +8,5 @@
 
 # Scripts read error_class from a host's last failure, which ansible.builtin.fail cannot return.
 - name: Stop the hosts that have failed
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with: "{{ [dict(__keyops_host_error, msg=__keyops_host_failure)] }}"
+  keyops.lifecycle._fail:
+    failures: "{{ [dict(__keyops_host_error, msg=__keyops_host_failure)] }}"

@@ -23,9 +23,8 @@
         __keyops_in_batches: true
 
     - name: Fail for the keys that have a problem
-      keyops.lifecycle.inventory_check:
-      vars:
-        __keyops_fails_with: "{{ [keyops_rotation] }}"
+      keyops.lifecycle._fail:
+        failures: "{{ [keyops_rotation] }}"
       when: keyops_rotation.error_class is defined
   rescue:
     - name: Record the failure

@@ -19,7 +19,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     guards,
     host_patterns,
     host_samples,
-    repeated_failures,
     required_hosts,
     variable_names,
     wrapper_variables,
@@ -39,8 +38,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import jo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import inventory_check
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.inventory_check import Host
 
-#: A playbook sets this variable on the task that fails an unreachable host.
-_EXCUSES_OFFLINE_HOST = "__keyops_excuses_offline_host"
 #: The playbook provision sets this variable, because a key that breaks an ignored policy would stay in use.
 _NEEDS_POLICY = "__keyops_needs_policy"
 #: A playbook that has no task with ``runs_on`` sets this variable on its first check.
@@ -67,10 +64,6 @@ class ActionModule(LifecycleAction):
             return job_artifact.run(self._variables, read_variable, lockstep=not self._lets_hosts_run_ahead())
         if self._variables.get(_CHECKS_WRAPPER):
             self._check_wrapper(lambda: self._variables["ansible_play_hosts_all"])
-        if self._variables.get(_EXCUSES_OFFLINE_HOST) and task.is_offline_host(task.host):
-            return {"changed": False, "results": []}
-        if repeated_failures.REQUEST in self._variables:
-            return repeated_failures.join(evaluate(self._templar, self._variables, repeated_failures.REQUEST) or [])
         if host_preparation.REQUEST in self._variables:
             request = evaluate(self._templar, self._variables, host_preparation.REQUEST)
             scope = VariableScope(self._templar, fact_names.mark(self._templar, self._variables))

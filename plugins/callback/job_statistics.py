@@ -46,7 +46,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_
     get_callback_host,
     unpack_callback_result,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import Statistics
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import (
+    Statistics,
+    name_counted_module,
+)
 
 
 class CallbackModule(CallbackBase):
@@ -93,7 +96,7 @@ class CallbackModule(CallbackBase):
         """
         task, returned = unpack_callback_result(result)
         outcome = {**returned, **(status or {})}
-        action = getattr(task, "resolved_action", None) or task.action
+        action = name_counted_module(getattr(task, "resolved_action", None) or task.action)
         check_mode = bool(task.check_mode)
         has_counts = self._statistics.take(action, outcome, task.args or {}, check_mode)
         has_keys = self._statistics.take_keys(get_callback_host(result), action, outcome, check_mode)

@@ -34,7 +34,7 @@ DISKS = "keyops.lifecycle.disk_keys"
 GENERATE = "keyops.lifecycle.private_key"
 AUDIT = "keyops.lifecycle.fleet_audit"
 LOG = "keyops.lifecycle.lifecycle_log_info"
-PEOPLE = "keyops.lifecycle._people_keys"
+PEOPLE = "keyops.lifecycle.people_keys"
 #: The totals of a station that are counted.
 _PEOPLE_COUNTS = ("listed", "changed", "failed")
 #: The audit's finding for a lost key. Its ID is stable.
@@ -191,6 +191,11 @@ class Statistics:
         with os.fdopen(descriptor, "w", encoding="utf-8") as file:
             file.write(json.dumps({"format": FORMAT, **vars(self)}))
         os.replace(draft, path)
+
+
+def name_counted_module(action: str) -> str:
+    """Return the name under which a task's results count: a private module ``_NAME`` counts as ``NAME``."""
+    return action.replace("keyops.lifecycle._", "keyops.lifecycle.")
 
 
 def _list_rows(result: Mapping[str, Any], member: str = "results") -> list[Mapping[str, Any]]:

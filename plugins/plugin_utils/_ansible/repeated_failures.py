@@ -4,8 +4,7 @@
 
 """Fail a host for errors that were rescued or deferred, without losing their class and remedies.
 
-Scripts read a host's last failure, and ``ansible.builtin.fail`` can return only a message. A module for this purpose
-would be a public interface, so the roles and playbooks call inventory_check with the private variable ``REQUEST``.
+Scripts read a host's last failure, and ``ansible.builtin.fail`` can return only a message.
 """
 
 from __future__ import annotations
@@ -16,8 +15,6 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
 
-#: The task variable with the list of failed results.
-REQUEST = "__keyops_fails_with"
 _NO_MESSAGE = "See the error above."
 
 

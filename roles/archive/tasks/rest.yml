@@ -39,7 +39,6 @@
   when: not (keyops_strict | bool) and __keyops_archived.error_class | default('') == 'KeyLost'
 
 - name: Fail if a key is lost
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with: "{{ [__keyops_archived] }}"
+  keyops.lifecycle._fail:
+    failures: "{{ [__keyops_archived] }}"
   when: __keyops_archived.error_class | default('') == 'KeyLost'

@@ -13,9 +13,8 @@
   when: __keyops_current_issuer.kind != 'authority' and __keyops_uncertified | length > 0
 
 - name: Fail for the keys that have a problem
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with:
+  keyops.lifecycle._fail:
+    failures:
       - error_class: "{{ __keyops_certify_class or 'IssuerRefused' }}"
         msg: >-
           {%- for cause, problems in __keyops_certify_problems.items() | list | groupby('1') -%}

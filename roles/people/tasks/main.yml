@@ -34,7 +34,6 @@
   when: not (keyops_strict | bool)
 
 - name: Fail for the people who have a problem
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with: "{{ [dict(__keyops_people.problem, remedies=__keyops_people.remedies | default([]))] }}"
+  keyops.lifecycle._fail:
+    failures: "{{ [dict(__keyops_people.problem, remedies=__keyops_people.remedies | default([]))] }}"
   when: __keyops_people.problem is defined

@@ -36,7 +36,6 @@
           ansible.builtin.import_tasks: services.yml
 
 - name: Fail where a key is lost
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with: "{{ [__keyops_provisioned] }}"
+  keyops.lifecycle._fail:
+    failures: "{{ [__keyops_provisioned] }}"
   when: __keyops_has_lost | bool

@@ -20,9 +20,8 @@
   ignore_unreachable: true
 
 - name: Fail for the keys whose CA is missing
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with:
+  keyops.lifecycle._fail:
+    failures:
       - error_class: "{{ 'HostError' if __keyops_ca_files is unreachable else 'FileMissing' }}"
         msg: >-
           {%- for found in __keyops_ca_files.results if not found.stat.exists | default(false) -%}

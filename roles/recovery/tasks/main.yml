@@ -41,9 +41,8 @@
     keyops_request_id: "{{ __keyops_open_request_id }}"
 
 - name: Fail if the keys of some owners were not restored
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with: "{{ __keyops_owner_failures }}"
+  keyops.lifecycle._fail:
+    failures: "{{ __keyops_owner_failures }}"
   when: __keyops_known.open_request_ids | length > 1 and __keyops_owner_failures | length > 0
 
 - name: Fail if an archived key cannot be restored

@@ -15,7 +15,6 @@
   when: keyops_rotation.has_trust_files is defined or keyops_exports | length > 0
 
 - name: Fail for the keys that have a problem
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with: "{{ __keyops_problems }}"
+  keyops.lifecycle._fail:
+    failures: "{{ __keyops_problems }}"
   when: __keyops_problems | length > 0

@@ -16,9 +16,8 @@
       when: keyops_rotation.has_trust_files is defined
   rescue:
     - name: Fail for these files, and for the keys that have a problem
-      keyops.lifecycle.inventory_check:
-      vars:
-        __keyops_fails_with: "{{ __keyops_problems + [ansible_failed_result] }}"
+      keyops.lifecycle._fail:
+        failures: "{{ __keyops_problems + [ansible_failed_result] }}"
   always:
     - name: Put the new certificates on the cards
       keyops.lifecycle.hsm_certificate:

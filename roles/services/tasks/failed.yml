@@ -8,9 +8,8 @@
   when: __keyops_services.notification.down
 
 - name: Fail for the keys that the services do not have
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with: "{{ [__keyops_services] }}"
+  keyops.lifecycle._fail:
+    failures: "{{ [__keyops_services] }}"
   when:
     - __keyops_services.notification.errors | length > 0
     - __keyops_rotation_round is undefined or __keyops_trust_caller is defined  # rotated_keys reports the errors of its own rounds

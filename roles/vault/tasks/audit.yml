@@ -19,17 +19,15 @@
     - __keyops_vault_audited.error_class | default('') not in ['DeclarativeOnly', 'VaultForbidden']
 
 - name: Show the required server configuration
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with:
+  keyops.lifecycle._fail:
+    failures:
       - error_class: DeclarativeOnly
         msg: "{{ lookup('ansible.builtin.template', 'audit.hcl.j2') }}"
   when: __keyops_vault_audited.error_class | default('') == 'DeclarativeOnly'
 
 - name: Fail if the credential cannot list audit devices
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_fails_with:
+  keyops.lifecycle._fail:
+    failures:
       - error_class: VaultForbidden
         msg: >-
           This credential cannot list the server's audit devices, which are visible only in the root namespace. Use a credential of the root

@@ -38,7 +38,7 @@ def test_only_the_listed_failures_have_no_class() -> None:
     for path in [*CHECKOUT.glob("playbooks/**/*.yml"), *CHECKOUT.glob("roles/**/*.yml")]:
         if count := path.read_text().count("ansible.builtin.fail:"):
             found[str(path.relative_to(CHECKOUT))] = count
-    assert found == WITHOUT_CLASS, f"repeat an error with {repeated_failures.REQUEST}"
+    assert found == WITHOUT_CLASS, "repeat an error with keyops.lifecycle._fail"
 
 
 def test_several_failures_keep_their_messages_and_remedies_and_the_first_class() -> None:

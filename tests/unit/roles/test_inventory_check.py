@@ -28,7 +28,9 @@ def checks(tasks: list[dict]) -> bool:
         tasks = tasks[0]["block"]
     if tasks[0].get("ansible.builtin.import_tasks") == "tasks/sample_hosts.yml":
         tasks = yaml.safe_load((CHECKOUT / "playbooks/tasks/sample_hosts.yml").read_text()) + tasks[1:]
-    last = [task for task in tasks if "ansible.builtin.fail" not in task and "fails_with" not in str(task)][-1]
+    last = [task for task in tasks if "ansible.builtin.fail" not in task and "keyops.lifecycle._fail" not in str(task)][
+        -1
+    ]
     first = tasks[0].get(CHECK) or {}
     # With run_once, a condition would ask the first host only.
     refuses = (

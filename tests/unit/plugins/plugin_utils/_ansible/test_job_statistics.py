@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_stat
     PROVISION,
     ROTATE,
     Statistics,
+    name_counted_module,
 )
 
 SECRET = "s3cret-in-every-corner"
@@ -169,3 +170,9 @@ def test_the_last_totals_of_a_station_count() -> None:
     assert statistics.take_people("station", PEOPLE, {"totals": {"listed": SECRET, "changed": 2, "failed": 1}})
     assert not statistics.take_people("station", PEOPLE, {"failed": True, "msg": SECRET})
     assert statistics.people == {"station": {"changed": 2, "failed": 1}}
+
+
+def test_a_private_module_counts_as_the_module_of_the_same_name() -> None:
+    assert name_counted_module("keyops.lifecycle._rotated_keys") == ROTATE
+    assert name_counted_module("keyops.lifecycle._people_keys") == PEOPLE
+    assert name_counted_module("other.collection._rotated_keys") != ROTATE
