@@ -40,14 +40,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter, Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     alarms,
     current_revisions,
     decisions,
-    freezes,
     records,
     retirement_waits,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import decision_approval

@@ -52,7 +52,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.signing_register import SIGNING_USAGES
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_register import SIGNING_USAGES
 
 
 def delivered_keys(

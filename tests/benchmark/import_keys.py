@@ -27,7 +27,7 @@ sys.path[:0] = [str(CHECKOUT / "tests/lib"), str(CHECKOUT / ".build/collections"
 from key_files import old_archive
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 LOOP_OWNERS = 20

@@ -61,7 +61,7 @@ ALLOWED = {
     "module_utils/_key_recovery/recovered_files.py": "in a record, the name of a PKCS#12 file marks a copy",
     "module_utils/_statements/request_statement.py": "in a signed request, only pkcs11: denotes a token",
     "plugin_utils/_archive/age_identities.py": "records have the locations PATH#age; the result recipients",
-    "plugin_utils/_ledger/entries/location_notes.py": "in a record, the name of a PKCS#12 file marks a copy",
+    "plugin_utils/_ledger/location_notes.py": "in a record, the name of a PKCS#12 file marks a copy",
     "plugin_utils/_incidents/ending_keys.py": "in a record, the name of a PKCS#12 file marks a copy",
     "plugin_utils/_ledger/unfinished_incidents.py": "in a record, the name of a PKCS#12 file marks a copy",
     # Released options and variables.

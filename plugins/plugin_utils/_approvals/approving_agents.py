@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import UsedKeyRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import current_revisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _RECOVERED_KEY_FIELDS = {"key_id": str, "record": int, "group": str, "agents": list, "agent_ids": list}

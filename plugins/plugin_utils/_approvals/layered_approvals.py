@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approva
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import PostQuantumKeyPair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

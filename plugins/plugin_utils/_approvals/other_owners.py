@@ -23,8 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -51,7 +51,7 @@ def _suggest_owner(key_owner: str, revisions_by_key: RevisionsByKey) -> str | No
     for key_id, series in revisions_by_key.items():
         revisions = records.list_valid(series)
         own_revisions = [revision for revision in revisions if revision.key_owner == key_owner]
-        if freezes.collect_agent_ids(revisions[-1:]) <= freezes.collect_agent_ids(own_revisions):
+        if records.collect_agent_ids(revisions[-1:]) <= records.collect_agent_ids(own_revisions):
             continue
         owner = revisions[-1].key_owner
         text = "request it with that name in keyops_key_owner"

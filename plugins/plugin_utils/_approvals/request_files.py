@@ -25,12 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import AgentFiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    alarms,
-    current_revisions,
-    freezes,
-    records,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, current_revisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import carried
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CachingVault
@@ -148,7 +143,7 @@ def _load_approvals(vault: Vault, path: str, request_id: str) -> _Approvals:
 
         valid = records.read_valid(vault, {key_id for key_id, _agent_id in approvals})
         for key_id, agent_id in approvals:
-            if agent_id not in freezes.collect_agent_ids(valid[key_id]):
+            if agent_id not in records.collect_agent_ids(valid[key_id]):
                 raise FormatError(f"no record of key {key_id[:16]}... lists the agent {agent_id[:16]}...")
     except FormatError as error:
         raise FormatError(f"{path}: {error}; have it sent again") from error

@@ -15,17 +15,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import RelayedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     current_revisions,
     decisions,
     destroyed_archives,
-    freezes,
+    freeze_standing,
     records,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey, ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: How many approvals of one agent are read per key and recovery request. A later one replaces an invalid earlier one.
@@ -81,7 +79,7 @@ def read(
     retired = {} if for_agent else find_retired_agents(vault, all_revisions)
     voters = {}
     for key_id, revisions in usable.items():
-        voters[key_id] = freezes.collect_agent_ids(revisions) - retired.get(key_id, set())
+        voters[key_id] = records.collect_agent_ids(revisions) - retired.get(key_id, set())
     approvals = _read_approvals(vault, request_id, voters)
 
     if for_agent:
@@ -119,7 +117,7 @@ def find_retired_agents(vault: Vault, all_revisions: RevisionsByKey) -> dict[str
     all_paths = set()
     for key_id, revisions in valid.items():
         current = [revision for revision in revisions if revision.number not in superseded[key_id]]
-        current_agents = freezes.collect_agent_ids(current)
+        current_agents = records.collect_agent_ids(current)
         for agent in records.list_agents(revisions):
             if agent.agent_id not in current_agents:
                 path = paths.share(agent.agent_id, agent.share)

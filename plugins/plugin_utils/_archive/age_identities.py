@@ -17,8 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, records, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

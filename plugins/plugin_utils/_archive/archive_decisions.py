@@ -59,8 +59,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibilit
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import layered_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_origins import was_generated_in_memory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import RecordProblem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import destroyed_archives, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RecordProblem
 
 #: The class names of the refusals which show that a key signs, or may sign.
 SIGNING_REFUSALS = frozenset(

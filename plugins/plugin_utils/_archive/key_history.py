@@ -21,14 +21,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, owner_spellings, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import (
     format_owner_option,
     format_variable,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_names import Owner
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
@@ -210,7 +209,7 @@ def _add_keys_with_same_address(vault: Vault, history: KeyHistory, other_keys: I
     for key in other_keys:
         if shared := certificate_addresses.select_certified(key.certificates, addresses):
             matches.append((key, shared))
-    other_people = set(map(departures.normalize, owner.related_ids))
+    other_people = set(map(owner_spellings.normalize, owner.related_ids))
     if owner.person:
         matching_owners: set[str] = set().union(*(key.owners for key, _shared in matches))
         other_people = owner_names.find_claimed(vault, matching_owners, owner.person)
@@ -219,7 +218,7 @@ def _add_keys_with_same_address(vault: Vault, history: KeyHistory, other_keys: I
     other_key_ids = []
     namesakes: dict[tuple[str, str], list[str]] = {}
     for key, shared in matches:
-        if other_people.intersection(map(departures.normalize, key.owners)):
+        if other_people.intersection(map(owner_spellings.normalize, key.owners)):
             continue
         if own_address in shared:
             other_owners |= key.owners

@@ -22,7 +22,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import SigningKeyFacts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    records,
+    signing_conflicts,
+    signing_register,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -46,7 +50,7 @@ def register(host: ManagedHost, keys: Sequence[SigningKeyFacts], proofs: Mapping
         signing_register.register_and_log(host.vault, host.log, entries)
     except (AlgorithmUnavailable, VaultForbidden, VaultMoved, VaultReadOnly) as error:
         return [explain_unregistered(key["key"], str(error)) for key in keys]
-    freezes.require_not_archived(host.vault, host.log, {entry.key_id: entry.public_key for entry in entries})
+    signing_conflicts.require_not_archived(host.vault, host.log, {entry.key_id: entry.public_key for entry in entries})
     unproven = [key["key"] for key in keys if key["key_id"] not in proofs]
     return [explain_unregistered(location, "it could not sign a proof") for location in unproven]
 

@@ -38,17 +38,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, OutcomeT
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    holdings,
+    location_notes,
+    records,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import (
     format_command,
     format_variable,
     is_plain,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    location_notes,
-    records,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -10,7 +10,11 @@ from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import archive_results, new_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    alarms,
+    signing_conflicts,
+    signing_register,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -66,5 +70,5 @@ def register_signing_keys(
     signing_register.register_and_log(vault, log, entries)
 
     # Registering and archiving both write first and check afterwards, so at least one of them detects a conflict.
-    freezes.require_not_archived(vault, log, {entry.key_id: entry.public_key for entry in entries})
+    signing_conflicts.require_not_archived(vault, log, {entry.key_id: entry.public_key for entry in entries})
     return warnings

@@ -21,9 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import HostDisks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import FORMER, SlotNote
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

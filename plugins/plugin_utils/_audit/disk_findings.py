@@ -16,13 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import require_text
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import (
-    FORMER,
-    STALE,
-    VALID,
-    SlotNote,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, STALE, VALID, SlotNote
 
 #: For a volume that the operator expects to be protected.
 _DECLARED_SEVERITY = "high"

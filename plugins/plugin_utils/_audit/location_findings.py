@@ -31,9 +31,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     UnreadableKey,
     reject_unknown,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences, holdings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences, holdings, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Cause, Difference, Presence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_differences, key_sightings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

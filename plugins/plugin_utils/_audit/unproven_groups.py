@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.hando
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, missing_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

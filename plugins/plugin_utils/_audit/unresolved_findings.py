@@ -22,12 +22,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedCertificate,
     ObservedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains, certificate_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    observed_keys,
-    revoked_cas,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -40,7 +37,7 @@ def add_vault_facts(
     ``ca_files`` is the result of ``named_cas.read_dates``.
     """
     keys = [key for host in hosts for key in host.keys if _is_rotated(key)]
-    leaves: set[revoked_cas.Leaf] = set()
+    leaves: set[certificate_chains.Leaf] = set()
     for key in keys:
         leaves.update(_build_leaf(key, found) for found in key.certificates if found.der)
     try:
@@ -99,8 +96,8 @@ def find(keys: Sequence[ObservedKey], vault: ObservedVault | None, planner: Plan
             yield Finding(finding_kinds.CHANGE_ROLLED_BACK, key.host, key.location, key_id, detail)
 
 
-def _build_leaf(key: ObservedKey, certificate: ObservedCertificate) -> revoked_cas.Leaf:
-    return revoked_cas.Leaf(certificate.der, key.installed.chain if key.installed else ())
+def _build_leaf(key: ObservedKey, certificate: ObservedCertificate) -> certificate_chains.Leaf:
+    return certificate_chains.Leaf(certificate.der, key.installed.chain if key.installed else ())
 
 
 def _is_rotated(key: ObservedKey) -> bool:

@@ -25,11 +25,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedReceipt
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     current_revisions,
+    freeze_standing,
     records,
     signing_register,
+    standing,
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log

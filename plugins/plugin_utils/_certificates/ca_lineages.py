@@ -17,7 +17,7 @@ import os
 from collections.abc import Iterable, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import MAX_IDENTIFIER_DIGITS
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import MAX_IDENTIFIER_DIGITS
 
 _MAX_LENGTH = 16
 _RENEWALS_TOPIC = "expired CAs to renew"

@@ -16,10 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains, certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import revoked_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: In bytes. A shorter serial number may not be random, and the installed certificate could then be another CA's.
@@ -31,7 +30,7 @@ _MAX_SERIAL_LENGTH = 20
 def read_leaf(text: str, chain: object) -> Leaf:
     """Return the certificate that a host has reported as DER in hexadecimal, with its chain."""
     with explain_malformed_reply("its certificates"):
-        return Leaf(_decode(text), revoked_cas.parse_chain(chain))
+        return Leaf(_decode(text), certificate_chains.parse_chain(chain))
 
 
 def find(

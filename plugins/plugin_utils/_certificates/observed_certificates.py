@@ -16,10 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses, issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    observed_keys,
-    revoked_cas,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
     Certificate,
     ObservedKeys,
@@ -36,13 +34,13 @@ def read_certificate(text: str, key_id: str | None = None) -> Certificate | None
             key_id=installed.facts.key_id,
             digest=installed.description["fingerprint"],
             issuer=installed.description["issuer"] or "",
-            ca_id=revoked_cas.read_ca_id(installed.facts.der)[: revoked_cas.MAX_IDENTIFIER_DIGITS],
+            ca_id=certificate_chains.read_ca_id(installed.facts.der)[: certificate_chains.MAX_IDENTIFIER_DIGITS],
             not_before=times.format_time(not_before),
             not_after=times.format_time(not_after),
             chain_not_after=ca_replies.find_chain_expiry(installed.parts) or "",
             recipients=_read_recipients(installed),
             is_self_signed=installed.description["self_signed"],
-            chain=revoked_cas.Leaf.of(installed.parts).chain,
+            chain=certificate_chains.Leaf.of(installed.parts).chain,
         )
     except (CertificateRefused, FormatError):
         return None

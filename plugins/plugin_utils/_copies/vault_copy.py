@@ -22,8 +22,8 @@ from operator import itemgetter
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultsDiffer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import list_object_paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import list_object_paths
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

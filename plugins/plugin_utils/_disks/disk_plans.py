@@ -17,8 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import STALE, SlotNote
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import STALE, SlotNote
 
 _OUTDATED = "the archive of its disk key is incomplete, or has other recovery groups or another owner"
 #: By the refusal to archive a key again, the reason to replace it.

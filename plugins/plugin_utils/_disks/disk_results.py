@@ -16,8 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import joined_results
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import STALE, SlotNote
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import STALE, SlotNote
 
 
 def build(host: str, state: HostDisks, disks: Sequence[Disk], warnings: Sequence[str]) -> Outcome[Row]:

@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_ke
     Volume,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import FORMER, VALID, SlotNote
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, VALID, SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 

@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem, Volume
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import FORMER, SlotNote
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, SlotNote
 
 _FIELDS = {"headers": list, "crypttab": list, "declared": list, "notes_digest": str}
 _ITEM_FIELDS = {"device": str, "retired": bool}

@@ -54,7 +54,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import UNDECLARED, Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.
 _SHA256_HEX = re.compile(r"[0-9a-f]{64}")
@@ -256,7 +256,7 @@ def _read_installed_certificate(row: protocol.InstalledCertificateRow) -> tuple[
         not_before=host_rows.read_text(row["not_before"]),
         not_after=host_rows.read_text(row["not_after"]),
         chain_not_after=host_rows.read_text(row["chain_not_after"]),
-        chain=revoked_cas.parse_chain(row.get("chain", [])),
+        chain=certificate_chains.parse_chain(row.get("chain", [])),
     )
     return host_rows.require_text(row["key"]), validity
 

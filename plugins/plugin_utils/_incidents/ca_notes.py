@@ -18,11 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    key_notes,
-    revoked_cas,
-    signing_register,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, revoked_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
@@ -64,7 +61,8 @@ def _record(vault: Vault, public_keys: Collection[bytes]) -> None:
     key_ids: dict[str, str] = {}
     while public_keys:
         for public_key in public_keys:
-            key_ids.update(dict.fromkeys(revoked_cas.compute_identifiers(public_key), identity.key_id(public_key)))
+            ca_ids = certificate_chains.compute_identifiers(public_key)
+            key_ids.update(dict.fromkeys(ca_ids, identity.key_id(public_key)))
         public_keys = _find_new_subordinates(subordinates, key_ids)
     revoked_cas.add_to_index(vault, key_ids)
 
@@ -73,7 +71,7 @@ def _find_new_subordinates(certificates: Iterable[KnownCertificate], key_ids: Ma
     """Return the public keys that these CAs have certified, except their own. ``key_ids`` is by key identifier."""
     public_keys = []
     for certificate in certificates:
-        if revoked_cas.read_ca_id(certificate.der) in key_ids and certificate.key_id not in key_ids.values():
+        if certificate_chains.read_ca_id(certificate.der) in key_ids and certificate.key_id not in key_ids.values():
             public_keys.append(identity.public_key_of_certificate(certificate.der))
     return public_keys
 

@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import Section
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys, OwnerKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.remaining_copies import Copy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, owner_spellings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import SUCCESSOR_SUFFIX
@@ -156,7 +156,7 @@ class Departure:
     def _require_no_host(self, known: KnownKeys, hosts: Collection[str]) -> None:
         """Raise OptionError if the name is a host's, which owns all its keys by default."""
         all_hosts = {statement.host for statement in known.latest.values()}.union(hosts)
-        if self.owner in map(departures.normalize, all_hosts):
+        if self.owner in map(owner_spellings.normalize, all_hosts):
             remedy = offer("Name a person's key_owner or email address, or use the playbook retire_host", "correct")
             raise OptionError(f"departed_owner: {self.owner!r} is a host. {remedy}")
 
@@ -273,7 +273,7 @@ class Departure:
 
 def resolve_owner(vault: Vault, name: str, items: Sequence[OwnedItem], hosts: Collection[str]) -> Owner:
     """Return whom the name of a departed owner means, or raise OptionError if several people have had it."""
-    normalized = departures.normalize(name)
+    normalized = owner_spellings.normalize(name)
     has_own_departure = bool(departures.read_states(vault, [normalized]))
     if not has_own_departure:  # otherwise the same command could not finish or cancel that departure
         name = owner_names.replace_former_owner(vault, name)
@@ -283,7 +283,7 @@ def resolve_owner(vault: Vault, name: str, items: Sequence[OwnedItem], hosts: Co
             return True
         owners = [item.owner for item in items]
         owners += [statement.owner for statement in KnownKeys(vault, hosts).latest.values()]
-        return any(departures.normalize(owner) == normalized for owner in owners)
+        return any(owner_spellings.normalize(owner) == normalized for owner in owners)
 
     owner = owner_names.resolve(vault, name, is_owner, ignores_case=True)
     owner.require_unambiguous("departed_owner")

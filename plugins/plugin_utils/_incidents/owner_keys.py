@@ -23,15 +23,18 @@ from functools import cached_property
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, key_movements
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    holdings,
+    key_movements,
+    owner_spellings,
+    records,
+    signing_register,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    departures,
     key_notes,
     observed_keys,
     owner_notes,
     person_notes,
-    records,
-    signing_register,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import Ownership
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import (
@@ -72,7 +75,7 @@ class KnownKeys:
             is_renamed = _identify(note) in of_former_names
             if (note.key_id, note.host) in statements or note.key_id not in proven_ids or is_renamed:
                 statements[note.key_id, note.host] = note
-                self.past_owners.setdefault(note.key_id, set()).add(departures.normalize(note.owner))
+                self.past_owners.setdefault(note.key_id, set()).add(owner_spellings.normalize(note.owner))
 
         self.latest: dict[str, Ownership] = {}
         self._key_ids_by_host: dict[str, dict[str, list[str]]] = {}
@@ -103,7 +106,7 @@ class KnownKeys:
         person_ids: dict[str, set[str]] = {}
         for person_id, person in self.people.items():
             for owner in person.former_owners:
-                person_ids.setdefault(departures.normalize(owner), set()).add(person_id)
+                person_ids.setdefault(owner_spellings.normalize(owner), set()).add(person_id)
         person_ids.update({person_id: {person_id} for person_id in self.people})
         return person_ids
 
@@ -140,7 +143,7 @@ class KnownKeys:
             self.archived.add(record.key_id)
             self.certificates.update(record.certificates)
             self.archived_certificates.setdefault(record.key_id, set()).update(record.certificates)
-            self.past_owners.setdefault(record.key_id, set()).add(departures.normalize(record.key_owner))
+            self.past_owners.setdefault(record.key_id, set()).add(owner_spellings.normalize(record.key_owner))
             statement = Ownership(record.key_id, record.host, record.place, record.key_owner, record.created)
             earlier = statements.get((record.key_id, record.host))
             if earlier and earlier.owner == statement.owner:  # new agents or certificates do not make it newer
@@ -208,7 +211,7 @@ class OwnerKeys:
 
     def includes(self, item: OwnedItem) -> bool:
         """Return whether an item has one of the owners, or requests a personal certificate for one of the addresses."""
-        is_owned = departures.normalize(item.owner) in self.owners & item.people
+        is_owned = owner_spellings.normalize(item.owner) in self.owners & item.people
         return is_owned or not self.addresses.isdisjoint(item.people)
 
 
@@ -222,7 +225,7 @@ def select(
         address: The normalized address by which the operator has named the person.
     """
     selected = OwnerKeys({owner}, {owner, address} - {""})
-    for name in map(departures.normalize, former_owners):
+    for name in map(owner_spellings.normalize, former_owners):
         if known.person_ids.get(name, set()) <= {owner}:
             selected.owners.add(name)
     if owner in known.people:  # an ID may be an address that has passed on
@@ -232,7 +235,7 @@ def select(
     foreign = _list_keys_of_other_people(known, owner, selected.owners)  # 5
 
     for key_id, statement in known.latest.items():  # 1
-        name = departures.normalize(statement.owner)
+        name = owner_spellings.normalize(statement.owner)
         selected.names.add(name)
         is_certified = not selected.addresses.isdisjoint(known.certified_people.get(key_id, ()))  # 3
         is_own = name in selected.owners or is_certified or known.recipients.get(key_id) == owner
@@ -267,7 +270,7 @@ def _list_keys_of_other_people(known: KnownKeys, owner: str, own_names: Set[str]
     foreign = {key_id for key_id, person_id in known.recipients.items() if person_id != owner}
     other_names = known.person_ids.keys() - own_names
     for key_id, statement in known.latest.items():
-        if key_id not in known.recipients and departures.normalize(statement.owner) in other_names:
+        if key_id not in known.recipients and owner_spellings.normalize(statement.owner) in other_names:
             foreign.add(key_id)
     return foreign
 

@@ -19,8 +19,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, key_movements, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    holdings,
+    key_movements,
+    location_notes,
+    standing,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Key IDs by host and location.

@@ -28,12 +28,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisio
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    current_revisions,
-    freezes,
-    records,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -156,7 +153,7 @@ def _read_unfrozen_revisions(
         freeze_ids: By key ID, the ID of the current set of freezes (blocks on recovery), which an approval must name.
         valid: By key ID, the valid revisions of the archive record.
     """
-    agent_ids = {key_id: freezes.collect_agent_ids(revisions) for key_id, revisions in valid.items()}
+    agent_ids = {key_id: records.collect_agent_ids(revisions) for key_id, revisions in valid.items()}
     try:
         approvals = freezes.read_unfreeze_approvals(vault, freeze_ids, agent_ids)
     except VaultForbidden:

@@ -23,11 +23,8 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    location_notes,
-    shared_key_hosts,
-    token_users,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import shared_key_hosts, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import (
     Replacement,
 )

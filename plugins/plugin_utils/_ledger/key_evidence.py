@@ -22,14 +22,17 @@ from itertools import chain
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import key_movements, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    key_movements,
+    location_notes,
+    records,
+    signing_register,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     key_holders,
     key_notes,
-    location_notes,
     observed_keys,
-    records,
-    signing_register,
     token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import (

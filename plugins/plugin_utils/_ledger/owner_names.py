@@ -19,8 +19,8 @@ from dataclasses import dataclass
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, person_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.person_names import Names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -54,7 +54,7 @@ class Owner:
 
     def is_former(self, key_owner: str) -> bool:
         """Return whether the keys of another owner belong to the person's history."""
-        return key_owner != self.name and departures.normalize(key_owner) in self.former_owners
+        return key_owner != self.name and owner_spellings.normalize(key_owner) in self.former_owners
 
 
 def resolve(vault: Vault, name: str, owns_keys: Callable[[], bool], *, ignores_case: bool = False) -> Owner:
@@ -63,7 +63,7 @@ def resolve(vault: Vault, name: str, owns_keys: Callable[[], bool], *, ignores_c
     Args:
         ignores_case: Whether names that differ only in case are one owner, as they are for a departure.
     """
-    normalized = departures.normalize(name)
+    normalized = owner_spellings.normalize(name)
     bearers = person_names.find(vault, [name])[normalized]
     if not bearers.people:
         return Owner(name)
@@ -81,7 +81,7 @@ def resolve(vault: Vault, name: str, owns_keys: Callable[[], bool], *, ignores_c
 
 def replace_former_owner(vault: Vault, name: str) -> str:
     """Return the ID of the person whose former owner a name is, if nobody else has that name; otherwise the name."""
-    normalized = departures.normalize(name)
+    normalized = owner_spellings.normalize(name)
     bearers = person_names.find(vault, [name])[normalized]
     if len(bearers.people) != 1 or bearers.is_damaged:
         return name

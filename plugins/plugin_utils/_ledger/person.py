@@ -18,8 +18,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Chain
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Chain
 
 #: The reasons for a revocation, as the issuers take them.
 KEY_COMPROMISE = "keyCompromise"
@@ -206,7 +206,7 @@ class Person:
     @property
     def normalized_id(self) -> str:
         """The ID in the form in which IDs are compared."""
-        return departures.normalize(self.id)
+        return owner_spellings.normalize(self.id)
 
     @property
     def next_number(self) -> int:

@@ -28,11 +28,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     holders,
     holdings,
     key_movements,
+    signing_register,
     standing,
     unexpired_certificates,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives, KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, mailbox, stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import decisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, excerpts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, LetterScope

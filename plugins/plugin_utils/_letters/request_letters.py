@@ -31,12 +31,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox, stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    absences,
-    alarms,
-    current_revisions,
-    records,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, current_revisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import outbox, replies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, add_due_letter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies import Reply

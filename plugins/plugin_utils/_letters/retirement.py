@@ -21,8 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import decisions, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import DecisionShares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

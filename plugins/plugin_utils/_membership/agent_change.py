@@ -24,11 +24,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import (
-    ValidRevisions,
-    list_agents,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, new_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import build_recorded_agent

@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import current_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, new_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

@@ -16,8 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_takeover import AwaitedAgents
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, missing_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeo
     Takeover,
     iter_verified_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, thinned_series
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

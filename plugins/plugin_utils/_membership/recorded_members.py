@@ -15,7 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ag
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import get_group_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import current_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest

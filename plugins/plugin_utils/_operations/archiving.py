@@ -91,18 +91,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.typed_values import (
     refuse_surrounding_whitespace,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     destroyed_archives,
-    freezes,
-    key_holders,
     records,
+    signing_conflicts,
+    standing,
     stored_shares,
-    token_users,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.decisions import (
-    find_approved_for_destruction,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.decisions import find_approved_for_destruction
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_holders, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
     absence_recording,
@@ -542,7 +539,7 @@ def _add_records(host: ManagedHost, new_records: list[Record], event_detail: str
         The records with their revision numbers, by key ID; and the event's number and digest.
     """
     written = records.add_many(host.vault, new_records)
-    freezes.require_not_registered(host.vault, host.log, written)  # 5
+    signing_conflicts.require_not_registered(host.vault, host.log, written)  # 5
 
     archived = [(key_id, f"record {revision.number}") for key_id, revision in written.items()]
     head = host.log.write("archive", "success", archived, event_detail, new_keys=True)

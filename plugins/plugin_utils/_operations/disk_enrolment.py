@@ -46,8 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import KeyFacts, Rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import released_disk_keys, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys, slot_notes, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 

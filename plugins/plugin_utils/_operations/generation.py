@@ -60,15 +60,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     layered_archives,
     lost_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     key_notes,
     observed_keys,
-    signing_register,
     token_users,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import require_not_archived
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.signing_register import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_conflicts import require_not_archived
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_register import (
     SIGNING_USAGES,
     SigningKey,
 )

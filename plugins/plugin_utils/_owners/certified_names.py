@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
 
 try:
     from cryptography import x509
@@ -51,7 +51,7 @@ class CertifiedNames:
         """
         if not self.is_personal:
             return frozenset()
-        owner = departures.normalize(key_owner)
+        owner = owner_spellings.normalize(key_owner)
         return frozenset([owner]) if owner in self.addresses else self.addresses
 
 
@@ -108,4 +108,4 @@ def _classify(addresses: Collection[str], purposes: Collection[str], names_host:
     is_personal = not is_ca and (_EMAIL_PROTECTION in purposes or not is_for_server)
     can_serve = _SERVER_AUTH in purposes or (names_host and not purposes)
     is_server = can_serve and not is_personal and not is_ca
-    return CertifiedNames(frozenset(map(departures.normalize, addresses)), is_personal, is_server)
+    return CertifiedNames(frozenset(map(owner_spellings.normalize, addresses)), is_personal, is_server)

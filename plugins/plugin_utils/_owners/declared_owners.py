@@ -15,8 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._options import S
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, owner_spellings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -60,7 +59,7 @@ def read(host: str, items: Iterable[Declaration], default_owner: object) -> list
         names = _read_requested_names(item, has_owner=owner != host)
         people = set(names.list_people(owner))
         if owner != host:
-            people.add(departures.normalize(owner))
+            people.add(owner_spellings.normalize(owner))
         options: Mapping[str, object] = item.options
         is_certified = any(options.get(name) for name in _CERTIFICATE_OPTIONS)
         has_services = any(options.get(name) for name in _SERVICE_OPTIONS)
@@ -97,11 +96,11 @@ def find_departed(vault: Vault | None, items: Sequence[OwnedItem]) -> dict[Owned
 
     addresses: set[str] = set()
     for item in items:
-        addresses |= (item.people & departed) - {departures.normalize(item.owner)}
+        addresses |= (item.people & departed) - {owner_spellings.normalize(item.owner)}
     successors = owner_names.find_successors(vault, addresses)
     departed_items = {}
     for item in items:
-        owner = departures.normalize(item.owner)
+        owner = owner_spellings.normalize(item.owner)
         names = [name for name in item.people & departed if owner not in successors.get(name, ())]
         if names:
             departed_items[item] = min(names)

@@ -14,8 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import ExportItem, FactsRow, Options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -54,7 +53,7 @@ def check_banned_key(export: ExportItem, key: FactsRow, owner: str, revisions: S
             f"{problem}. To return it to its owner for reading old mail, {allow}. Otherwise replace it: for keys in "
             f"keyops_keys, {rotate}"
         )
-    if revisions and departures.normalize(revisions[-1].key_owner) != departures.normalize(owner):
+    if revisions and owner_spellings.normalize(revisions[-1].key_owner) != owner_spellings.normalize(owner):
         remedy = offer("If the export is for that owner, name them as key_owner (keyops_key_owner)", "correct")
         raise BannedRefused(f"{problem}. It goes back only to {escape_controls(revisions[-1].key_owner)}. {remedy}")
 
@@ -64,7 +63,7 @@ def find_withheld(vault: Vault | None, owners: Mapping[str, str]) -> dict[str, s
     departed = standing.find_departed_owners(vault, filter(None, owners.values()))
     warnings = {}
     for dest, owner in owners.items():
-        if departures.normalize(owner) in departed:
+        if owner_spellings.normalize(owner) in departed:
             warnings[dest] = escape_controls(
                 f"{dest} is skipped, because {owner} has left. Remove the export, or name its recipient as key_owner"
             )

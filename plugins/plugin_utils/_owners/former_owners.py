@@ -19,8 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow, KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import ObservedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import Ownership
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
@@ -59,7 +58,7 @@ def keep(
     departed_owners = standing.find_departed_owners(vault, recorded_owners.values())
     kept = OwnedKeys(list(items), [])
     for index, owner in recorded_owners.items():
-        if rows[index]["key_id"] in departed_keys or departures.normalize(owner) in departed_owners:
+        if rows[index]["key_id"] in departed_keys or owner_spellings.normalize(owner) in departed_owners:
             kept.items[index] = {**items[index], "key_owner": owner}
             kept.warnings.append(_explain(rows[index], owner))
             continue
@@ -73,7 +72,8 @@ def keep(
 def warn_of_new_owner(ownership: Ownership, former_owner: str) -> list[str]:
     """Return a warning if a key passes from one person to another. A host is no person."""
     owners = (former_owner, ownership.owner)
-    if ownership.host in owners or departures.normalize(former_owner) == departures.normalize(ownership.owner):
+    is_same = owner_spellings.normalize(former_owner) == owner_spellings.normalize(ownership.owner)
+    if ownership.host in owners or is_same:
         return []
     remedy = "give this old or unused key an item of its own with state: absent"
     if KeyLocation.parse(ownership.location).without_rotation_suffix == ownership.location:

@@ -10,8 +10,7 @@ from collections.abc import Iterator, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import unexpired_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, unexpired_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, DeliveredKey, Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun

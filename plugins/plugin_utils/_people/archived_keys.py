@@ -28,11 +28,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     certificate_standing,
     freeze_standing,
+    records,
     standing,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.departures import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import Certificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.key_entries import KeyEntry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.departures import normalize
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import new_keys, orders, packing, summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.histories import Histories

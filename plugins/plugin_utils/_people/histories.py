@@ -22,9 +22,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Qu
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import delivered_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, key_movements, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import destroyed_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.departures import normalize
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    destroyed_archives,
+    freeze_standing,
+    key_movements,
+    standing,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
     DeliveredKey,
     Delivery,

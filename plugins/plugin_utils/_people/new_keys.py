@@ -34,8 +34,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import archived_keys

@@ -13,8 +13,8 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotRevoked
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import unexpired_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, unexpired_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
     CESSATION,
     KEY_COMPROMISE,

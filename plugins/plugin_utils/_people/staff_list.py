@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fi
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import csv_tables, names, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import staff_cells, staff_columns
 
 _VARIABLE = "keyops_people"
@@ -58,7 +58,7 @@ class Row:
     @property
     def normalized_id(self) -> str:
         """The ID in the form in which IDs are compared."""
-        return departures.normalize(self.id)
+        return owner_spellings.normalize(self.id)
 
 
 @dataclass(frozen=True)
@@ -183,14 +183,14 @@ def _convert_dictionary(place: str, item: object) -> _Record:
 def _check_records(records: Sequence[_Record]) -> tuple[list[Row], list[Mistake]]:
     places_by_id: dict[str, list[str]] = defaultdict(list)
     for record in records:
-        places_by_id[departures.normalize(record.written_id)].append(record.place)
+        places_by_id[owner_spellings.normalize(record.written_id)].append(record.place)
 
     rows = []
     mistakes = []
     today = times.now().date()
     for record in records:
         row, problems = _parse_record(record, today)
-        places = places_by_id[departures.normalize(record.written_id)]
+        places = places_by_id[owner_spellings.normalize(record.written_id)]
         if record.written_id and len(places) > 1:
             problems.append(f"id: it is in {names.join_first(places, _MAX_LISTED)}; keep one row for each person")
         if row and not problems:

@@ -44,11 +44,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import l
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    destroyed_archives,
-    location_notes,
-    token_users,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import destroyed_archives, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import (
     archiving,
     certification,

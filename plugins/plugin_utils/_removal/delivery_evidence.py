@@ -20,8 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.remov
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import key_movements
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import key_movements, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
 
 

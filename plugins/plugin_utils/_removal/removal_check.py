@@ -38,12 +38,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ReadGroups
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    absences,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     decisions,
     destroyed_archives,
+    freeze_standing,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations

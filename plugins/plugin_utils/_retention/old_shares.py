@@ -26,17 +26,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Result, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, has_voted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    agent_proofs,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     current_revisions,
     decisions,
     destroyed_archives,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import (
-    ValidRevisions,
-    list_agents,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage, share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import (

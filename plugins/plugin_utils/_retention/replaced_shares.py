@@ -25,11 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
     RecordedGroup,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import compute_group_id
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import (
-    ValidRevisions,
-    list_agents,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault

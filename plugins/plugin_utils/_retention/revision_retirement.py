@@ -39,14 +39,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
     has_voted,
     would_reach_quorum,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     decisions,
     records,
     retired_revisions,
     retirement_waits,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.retirement_waits import WaitingPeriod
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.retirement_waits import WaitingPeriod
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import (

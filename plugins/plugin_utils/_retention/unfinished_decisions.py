@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import decisions, destroyed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, destroyed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _FINISHED_STATES = ("destroyed", "gone", "protected")

@@ -15,8 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.remov
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import derived_removals
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval

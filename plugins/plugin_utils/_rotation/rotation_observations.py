@@ -12,13 +12,13 @@ from functools import partial
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     key_notes,
     managed_keys,
     observed_keys,
     reported_revocations,
-    revoked_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
     Certificate,
@@ -168,5 +168,5 @@ def _read_certificate(row: CheckedRow) -> Certificate | None:
     if certificate is None:
         return None
     return replace(
-        certificate, chain_not_after=row["chain_not_after"] or "", chain=revoked_cas.parse_chain(row["chain"])
+        certificate, chain_not_after=row["chain_not_after"] or "", chain=certificate_chains.parse_chain(row["chain"])
     )

@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
 
 #: For each kind of row, the members that are never None with their types, and the members that are a string or None.
 _INSPECTION_FIELDS = {
@@ -195,7 +195,7 @@ def _check_inspection_row(row: Any) -> None:
     lacks_time = row["key_id"] and not row["modified"]
     if required is None or lacks_time or any(row[name] is None for name in required):
         raise FormatError("a key's fields do not match its state")
-    revoked_cas.parse_chain(row["chain"])
+    certificate_chains.parse_chain(row["chain"])
     for old in row["old"]:
         _check_members(old, _PREDECESSOR_FIELDS, _PREDECESSOR_NULLABLE)
 

@@ -39,14 +39,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    ca_chains,
-    key_notes,
-    records,
-    token_users,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims, records, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_chains, key_notes, token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import hsm_sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import derived_removals, token_removal

@@ -19,7 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import v
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import late_registration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import isolation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps

@@ -22,8 +22,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, people, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificate_standing,
+    owner_spellings,
+    people,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
@@ -158,8 +162,8 @@ def _drop_succeeded_by_people(exported: Iterable[ExportedCertificate], known: Pe
     for person in known.by_id.values():
         names = (person.id, *person.former_owners, *person.addresses, *person.former_addresses)
         for _delivery, key in person.find_current().values():
-            served.update((departures.normalize(name), key.signs) for name in names)
-    return [item for item in exported if (departures.normalize(item.owner), item.signs) not in served]
+            served.update((owner_spellings.normalize(name), key.signs) for name in names)
+    return [item for item in exported if (owner_spellings.normalize(item.owner), item.signs) not in served]
 
 
 def _describe_exports(
@@ -179,7 +183,7 @@ def _describe_exports(
 
     latest = {item.series: item for item in sorted(exported, key=rank)}
     for item in latest.values():
-        if item.key_id in departed_keys or departures.normalize(item.owner) in departed_owners:
+        if item.key_id in departed_keys or owner_spellings.normalize(item.owner) in departed_owners:
             continue
         if item.key_id in banned:
             state = "banned"

@@ -15,9 +15,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import NextStepRow, RequestRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Delivery, Order, Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import deliveries
@@ -94,11 +93,11 @@ def find_data_requests(vault: Vault, known: People, requests: Sequence[RequestRo
     """Return the IDs of the requests that are probably for data: no destinations, and a listed or departed owner."""
     owners = set(standing.find_departed_owners(vault, [request["key_owner"] for request in requests]))
     for person in known.by_id.values():
-        owners.update(map(departures.normalize, (person.id, *person.former_owners)))
+        owners.update(map(owner_spellings.normalize, (person.id, *person.former_owners)))
 
     request_ids = set()
     for request in requests:
-        if departures.normalize(request["key_owner"]) not in owners:
+        if owner_spellings.normalize(request["key_owner"]) not in owners:
             continue
         if not any(stored_requests.read_destinations(vault, request["id"]).values()):
             request_ids.add(request["id"])

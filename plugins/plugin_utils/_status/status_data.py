@@ -23,9 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import lost_bans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, lost_bans
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep, Task
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster

@@ -17,16 +17,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, holdings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     current_revisions,
     decisions,
     destroyed_archives,
+    freeze_standing,
+    holdings,
     records,
+    standing,
     stored_shares,
     write_offs,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.slot_notes import SlotNote
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import SlotNote
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import obsolete_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import ObsoleteArchive

@@ -35,9 +35,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, location_notes, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people as ledger_people
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause

@@ -30,13 +30,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.reque
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     current_revisions,
     decisions,
     destroyed_archives,
     records,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import ValidRevisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import require_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 

@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.depos
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import current_revisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, records
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

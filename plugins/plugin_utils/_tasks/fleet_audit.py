@@ -62,8 +62,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.vault_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, holdings, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files

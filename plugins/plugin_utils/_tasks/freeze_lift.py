@@ -23,12 +23,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quoru
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import describe_problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     current_revisions,
-    freezes,
+    freeze_standing,
     records,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import require_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -101,7 +101,7 @@ def _read_approvals(vault: Vault, key_id: str, freeze_id: str, valid: Sequence[R
     ``freeze_id`` is the digest of these blocks. ``valid`` has the revisions of the key's archive record, which list the
     recovery agents.
     """
-    agent_ids = freezes.collect_agent_ids(valid)
+    agent_ids = records.collect_agent_ids(valid)
     return freezes.read_unfreeze_approvals(vault, {key_id: freeze_id}, {key_id: agent_ids})[key_id]
 
 

@@ -22,12 +22,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.reque
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import (
-    RecordProblem,
-    RevisionOrProblem,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RecordProblem, RevisionOrProblem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The number of keys that are looked up at once.

@@ -48,13 +48,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure, resolve_owner
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, proven_keys, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    holders,
+    holdings,
+    owner_spellings,
+    proven_keys,
+    signing_register,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
-    departures,
     host_states,
     key_notes,
-    signing_register,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
@@ -182,8 +187,8 @@ def _read_failures(task: ControllerTask[protocol.Options], hosts: Iterable[str])
 def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem]) -> TaskResult:
     """Record that an owner has left or returned. The result names no key and no host, so none is searched."""
     resolved = resolve_owner(task.vault, owner, owned, task.hosts)
-    name = departures.normalize(resolved.name)
-    given = departures.normalize(owner)
+    name = owner_spellings.normalize(resolved.name)
+    given = owner_spellings.normalize(owner)
     address = "" if given == name else given
     departure = Departure(task.vault, task.log, name, task.params, task.check_mode, task.inventory, address)
     outcome = departure.cancel() if task.params["returned"] else departure.record(owned, task.hosts)

@@ -51,10 +51,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import delivered_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, host_claims, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    freeze_standing,
+    host_claims,
     records,
     signing_register,
+    standing,
     stored_shares,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import export_owners, failed_exports

@@ -23,11 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     current_revisions,
     decisions,
     destroyed_archives,
+    owner_names,
 )
 
 

@@ -58,12 +58,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     short_ids,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    observed_keys,
-    records,
-    released_disk_keys,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, released_disk_keys, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault

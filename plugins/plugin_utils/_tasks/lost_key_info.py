@@ -35,7 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, lost_key_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items, requested_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 

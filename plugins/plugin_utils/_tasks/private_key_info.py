@@ -22,7 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import s
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import search_scope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _DEFAULT_MAX_ROWS = 5000

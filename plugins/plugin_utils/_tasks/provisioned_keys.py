@@ -45,11 +45,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, due_dates, new_ca_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import disk_results
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    location_notes,
-    managed_keys,
-    owner_notes,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import managed_keys, owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, disk_enrolment
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import HOST_WIDE
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, former_owners

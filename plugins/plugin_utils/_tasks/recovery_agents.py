@@ -49,12 +49,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     alarms,
     decisions,
-    freezes,
+    records,
     retirement_waits,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
     replies,
     retirement,
@@ -353,7 +354,7 @@ class _Round:
         self._has_new_notes |= absence_recording.record_absent(vault, groups, revisions, has_all_groups=True)
         self._has_new_notes |= absence_recording.record_proofs(vault, roster)
         handover_states.record(
-            vault, roster.agent_ids, self._agenda.incoming_agent_ids, freezes.collect_agent_ids(revisions)
+            vault, roster.agent_ids, self._agenda.incoming_agent_ids, records.collect_agent_ids(revisions)
         )
 
     def complete_changes(self) -> None:

@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     vault_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import create_approval
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 

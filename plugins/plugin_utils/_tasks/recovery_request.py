@@ -45,17 +45,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, collect_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_owner_option
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     alarms,
     decisions,
     destroyed_archives,
+    freeze_standing,
     records,
     released_disk_keys,
+    standing,
     write_offs,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_owner_option
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import outbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads, policy_notes

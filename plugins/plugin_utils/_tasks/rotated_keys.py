@@ -46,12 +46,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import dec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    location_notes,
-    owner_notes,
-    slot_notes,
-    token_users,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import disk_enrolment, hsm_sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads

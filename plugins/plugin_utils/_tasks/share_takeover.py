@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import current_revisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
     group_takeover,
     handovers,

@@ -28,10 +28,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import k
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import (
     merge_report,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import lost_bans, merge, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     destroyed_archives,
+    lost_bans,
+    merge,
     records,
+    standing,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Merge
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging import archive_rules, trust

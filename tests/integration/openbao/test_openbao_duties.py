@@ -22,7 +22,7 @@ from vaults.openbao_duties import log_in
 from vaults.privileges import run_role
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import released_disk_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 DUTIES = ("archiver", "restorer", "auditor")

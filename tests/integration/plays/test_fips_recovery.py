@@ -14,7 +14,7 @@ from plays import local_play, story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 #: cryptography 43 has this rule in FIPS mode, but the system's release may be older.

@@ -12,11 +12,10 @@ from __future__ import annotations
 
 from plays import story
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    alarms,
     issuer_notes,
     key_holders,
-    location_notes,
     managed_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 from faults import outside
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
 
 from .recordings import ID_DIGITS, SINCE_1_3, Load
 

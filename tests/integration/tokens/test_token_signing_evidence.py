@@ -10,7 +10,7 @@ from hsm.token_scene import Host
 from key_files import old_archive
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

@@ -19,11 +19,7 @@ from agents import company
 from agents.post import Post
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    records,
-    retired_revisions,
-    stored_shares,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, retired_revisions, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

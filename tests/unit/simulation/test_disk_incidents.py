@@ -13,7 +13,7 @@ from simulation.player import modules
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultFull
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import Statistics
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     location_notes,
     released_disk_keys,
     slot_notes,

@@ -24,7 +24,7 @@ from simulation.player.templating import COLLECTION
 from simulation.vault_reader import VaultContents
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import shares_split
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import released_disk_keys, slot_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys, slot_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

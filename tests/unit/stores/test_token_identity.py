@@ -23,12 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.filter.key_options import key_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.rotation import TokenRotation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    location_notes,
-    observed_keys,
-    token_users,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys, token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

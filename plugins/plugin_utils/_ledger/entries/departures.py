@@ -10,11 +10,11 @@ as a departure, so damage never leads to a certificate.
 
 from __future__ import annotations
 
-import unicodedata
 from collections.abc import Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -23,11 +23,6 @@ RETURNED = "returned"
 _UNFINISHED = "unfinished"
 _STATE_FORMAT = "keyops-owner-state/1"
 _KEY_FORMAT = "keyops-departed-key/1"
-
-
-def normalize(owner: str) -> str:
-    """Return a name or address in the form in which departures compare it, so that no spelling is overlooked."""
-    return unicodedata.normalize("NFC", owner).strip().lower()
 
 
 def read_states(vault: Vault, owners: Iterable[str]) -> dict[str, str]:

@@ -26,7 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import managed_keys, notes, revoked_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import managed_keys, notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -57,7 +58,7 @@ class Certificate:
     chain_not_after: str
     recipients: str = ""
     is_self_signed: bool = False
-    chain: revoked_cas.Chain = ()
+    chain: certificate_chains.Chain = ()
 
 
 @dataclass
@@ -294,7 +295,7 @@ def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
 def _parse_certificate(stored: Mapping[str, Any]) -> Certificate:
     members = {"is_self_signed": False, "chain": [], **stored}  # these members are optional
     canonical.check_fields(members, _CERTIFICATE_FIELDS, "a certificate")
-    members["chain"] = revoked_cas.parse_chain(members["chain"])
+    members["chain"] = certificate_chains.parse_chain(members["chain"])
     certificate = Certificate(**members)
     check_digest(certificate.key_id)
     check_digest(certificate.digest)

@@ -14,7 +14,8 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -35,7 +36,7 @@ class Names:
     @property
     def normalized_id(self) -> str:
         """The ID in the form in which IDs are compared."""
-        return departures.normalize(self.id)
+        return owner_spellings.normalize(self.id)
 
     @property
     def other_names(self) -> frozenset[str]:
@@ -53,7 +54,7 @@ class Bearers:
 
 def find(vault: Vault, names: Iterable[str]) -> dict[str, Bearers]:
     """Return, by normalized name, the people whose ID, address or former owner it is."""
-    series = _read(vault, map(departures.normalize, names))
+    series = _read(vault, map(owner_spellings.normalize, names))
     ids_by_name = {name: {note.normalized_id for note in found if note} for name, found in series.items()}
     person_ids: set[str] = set().union(*ids_by_name.values())
     current = _select_current({**series, **_read(vault, person_ids - series.keys())})
@@ -73,8 +74,8 @@ def record(vault: Vault, people: Collection[Person]) -> None:
     under_ids: dict[str, list[Names]] = {}
     for person in people:
         indexed = current.get(person.normalized_id)
-        addresses = frozenset(map(departures.normalize, (*person.addresses, *person.former_addresses)))
-        names = Names(person.id, addresses, frozenset(map(departures.normalize, person.former_owners)))
+        addresses = frozenset(map(owner_spellings.normalize, (*person.addresses, *person.former_addresses)))
+        names = Names(person.id, addresses, frozenset(map(owner_spellings.normalize, person.former_owners)))
         if names == indexed:
             continue
         under_ids[person.normalized_id] = [names]

@@ -14,9 +14,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     SigningRegisterRefused,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    freezes,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     records,
+    signing_conflicts,
     signing_register,
     stored_shares,
 )
@@ -95,7 +95,7 @@ def raise_alarms(both: Comparison, log: TaskLog) -> list[str]:
         if both.vault.exists(expected) == expected:
             continue
         try:
-            freezes.raise_alarm(both.vault, log, [revision])
+            signing_conflicts.raise_alarm(both.vault, log, [revision])
         except SigningRegisterRefused as alarm:
             messages.append(str(alarm))
     return messages

@@ -17,12 +17,11 @@ from functools import partial
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     departures,
     host_states,
     key_holders,
-    location_notes,
-    records,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.comparison import Comparison

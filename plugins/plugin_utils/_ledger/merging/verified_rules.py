@@ -26,10 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    decisions,
-    destroyed_archives,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, destroyed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.comparison import Comparison
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import (

@@ -33,11 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import g
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import Destruction
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    decisions,
-    destroyed_archives,
-    records,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, destroyed_archives, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import new_revisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import contract
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

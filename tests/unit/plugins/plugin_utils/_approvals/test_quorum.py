@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.appro
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import DecisionApproval
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lift_statement import Lift
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import decisions, freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, freeze_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 OTHER = "ab" * 32

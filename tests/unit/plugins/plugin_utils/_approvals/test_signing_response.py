@@ -16,8 +16,8 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import vault_facts as audited
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import Evidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import fleet_audit
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
     list_to_seal,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import RecordProblem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RecordProblem
 
 KEY = "a" * 64
 TERMS = ArchiveSpec("anna", ())

@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, file, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_import as flow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import location_notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

@@ -30,9 +30,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
     SealedShare,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.records import RecordProblem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, records, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RecordProblem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 

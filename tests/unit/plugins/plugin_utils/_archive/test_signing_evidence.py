@@ -16,9 +16,9 @@ from key_files.old_archive import DUAL_USE, ENCRYPTS, SIGNS, certify
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PossessionNotProven
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     alarms,
+    freeze_standing,
     records,
     signing_register,
 )

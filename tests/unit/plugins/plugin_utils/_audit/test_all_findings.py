@@ -16,8 +16,8 @@ from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_metrics
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._audit.conftest import (

@@ -15,7 +15,7 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _remedies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
 
 ITEM = {"key": "/k", "request": {"path": "/k.csr"}}
 WITH_ISSUER = {"web1": {"has_issuer": True}}

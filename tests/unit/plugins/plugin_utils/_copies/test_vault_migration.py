@@ -26,7 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import vault_copy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_check, event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import vault_migration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging

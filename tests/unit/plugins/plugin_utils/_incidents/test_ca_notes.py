@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import iden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains, certificate_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
@@ -73,7 +73,7 @@ def revoke(vault, certificate, reason="cessationOfOperation"):
 
 
 def is_invalid(vault, *chain):
-    leaf = revoked_cas.Leaf.of([certificate_reading.read_der(der, "") for der in chain])
+    leaf = certificate_chains.Leaf.of([certificate_reading.read_der(der, "") for der in chain])
     return bool(certificate_standing.find_from_revoked_cas(vault, [leaf]))
 
 
@@ -88,8 +88,8 @@ def test_a_ban_invalidates_only_the_certificates_of_that_key(vault):
 
     ban(vault, root)
 
-    leaves = map(revoked_cas.Leaf, [root, old, new, b"malformed"])
-    assert certificate_standing.find_from_revoked_cas(vault, leaves) == {revoked_cas.Leaf(old)}
+    leaves = map(certificate_chains.Leaf, [root, old, new, b"malformed"])
+    assert certificate_standing.find_from_revoked_cas(vault, leaves) == {certificate_chains.Leaf(old)}
 
 
 @pytest.mark.parametrize("reason", ["cessationOfOperation", "keyCompromise"])
@@ -154,7 +154,7 @@ def read_recorded_facts(certificate):
     return observed_certificates.read_certificate(ssl.DER_cert_to_PEM_cert(certificate))
 
 
-@pytest.mark.parametrize("describe", [revoked_cas.Leaf, read_recorded_facts])
+@pytest.mark.parametrize("describe", [certificate_chains.Leaf, read_recorded_facts])
 def test_certificates_and_their_recorded_facts_get_the_same_cause(vault, describe):
     stolen, other = Key("stolen"), Key("other")
     root = stolen.certify(stolen, 9)

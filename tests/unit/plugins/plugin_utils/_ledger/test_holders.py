@@ -23,14 +23,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     holders,
     holdings,
     key_movements,
+    location_notes,
     proven_keys,
+    signing_register,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     chosen_certificates,
     host_states,
     key_notes,
-    location_notes,
-    signing_register,
     token_users,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence

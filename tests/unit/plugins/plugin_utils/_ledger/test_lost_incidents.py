@@ -19,19 +19,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    alarms,
+    certificate_chains,
     certificate_standing,
     freeze_standing,
     standing,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    alarms,
     bans,
     departures,
     freezes,
     host_states,
     key_notes,
     reported_revocations,
-    revoked_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -181,7 +181,7 @@ def test_freezes_keep_their_bytes_unless_their_number_is_taken(site, copy):
 def test_the_certificates_of_a_stolen_ca_count_as_revoked_again(site, copy, tmp_path, is_banned):
     root = ssl.PEM_cert_to_DER_cert(authority(tmp_path / "ca").certificate.read_text())
     key_id = identity.key_id_of_certificate(root)
-    ca_id = revoked_cas.compute_identifiers(identity.public_key_of_certificate(root))[0]
+    ca_id = certificate_chains.compute_identifiers(identity.public_key_of_certificate(root))[0]
     with editing(copy) as vault:
         if is_banned:
             bans.add(vault, {key_id: ""}, "stolen")

@@ -16,15 +16,15 @@ from faults.durable_steps import run_until_step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import kinds, merge
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-    host_states,
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    kinds,
     location_notes,
+    merge,
     records,
     retired_revisions,
     signing_register,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.comparison import Comparison
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

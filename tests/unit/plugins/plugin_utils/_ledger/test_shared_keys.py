@@ -12,11 +12,11 @@ import pytest
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     host_states,
     key_holders,
     key_notes,
-    location_notes,
     notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.holders import Sharers, find_sharers

@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     freeze_standing,
     standing,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
     departures,
@@ -27,7 +28,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.h
     REBUILT,
     RETIRED,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.revoked_cas import Leaf
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import MemoryVault
 
 KEY_ID = "a" * 64

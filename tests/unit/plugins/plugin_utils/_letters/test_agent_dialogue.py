@@ -23,7 +23,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RequesterApproves
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from keyops_agent import answering, cli, dialogue, directory, listings, prechecks, questions, wording
 from keyops_agent.certificate_names import CertificateNames

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
     LetterAnswer,
     hash_contents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import decisions, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, retirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from keyops_agent import directory, prechecks

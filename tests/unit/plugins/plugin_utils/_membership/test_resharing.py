@@ -19,8 +19,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     RecoveryGroupError,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.layer_coverage import Coverage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.hando
     HandedShare,
     sign_handover,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import build_recorded_agent
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

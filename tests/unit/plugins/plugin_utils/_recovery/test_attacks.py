@@ -45,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.appro
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

@@ -16,7 +16,8 @@ from plays import story
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, SigningRegisterRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519, identity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import alarms, freezes, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, signing_register
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 

@@ -41,7 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import RecoveredData
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery as host_flow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import data_recovery_info
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import data_recovery
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

@@ -18,11 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-    host_states,
-    released_disk_keys,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 OTHER_UUID = UUID[:-1] + "b"

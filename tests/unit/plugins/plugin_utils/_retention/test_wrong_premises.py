@@ -25,7 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import DecisionApproval
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import decisions, destroyed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, destroyed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import sqlite
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault

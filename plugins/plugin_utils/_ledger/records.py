@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import stored_shares
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
@@ -57,6 +57,8 @@ class RecordProblem:
 
 
 RevisionOrProblem = Union[Record, RecordProblem]
+#: The revisions of some keys by key ID, as ``read_revisions`` returns them.
+RevisionsByKey = Mapping[str, Iterable[RevisionOrProblem]]
 #: The valid revisions of some keys, by key ID.
 ValidRevisions = dict[str, list[Record]]
 
@@ -103,6 +105,11 @@ def list_agents(valid: Iterable[Record]) -> Iterator[RecordedAgent]:
     for revision in valid:
         for group in revision.groups:
             yield from group.agents
+
+
+def collect_agent_ids(revisions: Iterable[Record]) -> set[str]:
+    """Return the IDs of all recovery agents that these archive records name."""
+    return {agent.agent_id for agent in list_agents(revisions)}
 
 
 def read_listed_revisions(

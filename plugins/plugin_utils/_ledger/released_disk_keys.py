@@ -21,7 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes, notes, records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -91,7 +92,7 @@ def _find_releases(vault: Vault, key_ids: Iterable[str]) -> dict[str, Release]:
 
 def _has_quorum(vault: Vault, request_id: str, key_id: str, revisions: Sequence[Record]) -> bool:
     """Return whether enough agents of any of the key's groups have stored an approval of this request."""
-    agent_ids = freezes.collect_agent_ids(revisions)
+    agent_ids = records.collect_agent_ids(revisions)
     agents_by_path = {paths.approval(request_id, key_id, agent_id, 1): agent_id for agent_id in agent_ids}
     approvers = {agents_by_path[path] for path in vault.exists(agents_by_path)}
     for revision in revisions:

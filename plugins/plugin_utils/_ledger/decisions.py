@@ -26,11 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    current_revisions,
-    destroyed_archives,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.freezes import collect_agent_ids
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, destroyed_archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import collect_agent_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
