@@ -18,6 +18,16 @@ plugin_routing:
 action_groups:
   # Every module of the collection.
   all:
+    - _host_needs
+    - _check_sudo
+    - _warn
+    - _finish_run
+    - _start_result
+    - _require_hosts
+    - _refuse_mistakes
+    - _check_wrapper
+    - _sample_hosts
+    - _validate_inventory
     - _require_reachable
     - _fail
     - _people_keys

@@ -116,10 +116,10 @@
         __keyops_answer_file: >-
           {{ keyops_request_file | regex_replace('[.]request$', '.approval') if keyops_request_file | default('') != '' and not ansible_check_mode else '' }}
 
-    - name: Summarize
-      ansible.builtin.import_tasks: tasks/summary.yml
-      vars:
-        __keyops_summarized: [approve]
+    - name: Summarize by key
+      keyops.lifecycle._finish_run:
+        steps: [approve]
+      run_once: true
 
     - name: Fail if one of this agent's shares was not released
       ansible.builtin.fail:

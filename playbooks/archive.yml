@@ -14,7 +14,7 @@
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
   vars:
-    __keyops_standalone_modules: [key_archive]  # check mode must not assume that a missing key will be generated
+    __keyops_standalone: true  # check mode must not assume that a missing key will be generated
   tasks:
     - name: Run the role, and summarize even after a failure
       block:
@@ -22,16 +22,9 @@
           ansible.builtin.import_role:
             name: keyops.lifecycle.archive
             rolespec_validate: false  # it would cost a task per host; the modules validate the variables that they use
-      rescue:
-        - name: Keep the failure
-          ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
-        - name: Save the result
-          ansible.builtin.import_tasks: tasks/result.yml
-          vars:
-            __keyops_result_of: archive
-
-        - name: Summarize
-          ansible.builtin.import_tasks: tasks/summary.yml
-          vars:
-            __keyops_summarized: [archive]
+        - name: Summarize by key
+          keyops.lifecycle._finish_run:
+            steps: [archive]
+            result_of: archive
+          run_once: true

@@ -56,7 +56,7 @@
           vars:
             __keyops_audit_reported: true
       always:
-        - name: Save the result
-          ansible.builtin.import_tasks: tasks/result.yml
-          vars:
-            __keyops_result_of: audit
+        - name: Save the job's result
+          keyops.lifecycle._finish_run:
+            result_of: audit
+          run_once: true

@@ -18,12 +18,14 @@
     __keyops_has_vault: "{{ query('ansible.builtin.varnames', '^keyops_vault$') | length > 0 or __keyops_hosts_with_vault | length > 0 }}"
     __keyops_duty: "{{ keyops_duty | default('archiver', true) }}"
   tasks:
+    - name: Warn of ignored variables next to the importing playbook
+      keyops.lifecycle._check_wrapper:
+      run_once: true
+
     - name: Refuse mistakes in the inventory
       keyops.lifecycle.inventory_check:
         strict: "{{ keyops_strict | default(false, true) }}"
         only_if_strict: true
-      vars:
-        __keyops_checks_wrapper: true
       run_once: true
 
     - name: Test read access with a dummy key ID

@@ -14,7 +14,7 @@
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
   vars:
-    __keyops_standalone_modules: [key_export]  # check mode must not assume that a missing key will be generated
+    __keyops_standalone: true  # check mode must not assume that a missing key will be generated
   tasks:
     - name: Run the role, and summarize even after a failure
       block:
@@ -22,11 +22,8 @@
           ansible.builtin.include_role:
             name: keyops.lifecycle.deliver
           when: keyops_exports is defined
-      rescue:
-        - name: Keep the failure
-          ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
-        - name: Summarize
-          ansible.builtin.import_tasks: tasks/summary.yml
-          vars:
-            __keyops_summarized: [deliver]
+        - name: Summarize by key
+          keyops.lifecycle._finish_run:
+            steps: [deliver]
+          run_once: true

@@ -124,10 +124,10 @@
               {{ ((now(utc=true) - (__keyops_drill.last_archived[:19] | to_datetime('%Y-%m-%dT%H:%M:%S'))).total_seconds() / 60)
                  | round(0, 'ceil') | int }}
 
-    - name: Summarize
-      ansible.builtin.import_tasks: tasks/summary.yml
-      vars:
-        __keyops_summarized: [request, recover]
+    - name: Summarize by key
+      keyops.lifecycle._finish_run:
+        steps: [request, recover]
+      run_once: true
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

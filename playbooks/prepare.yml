@@ -17,13 +17,8 @@
         - name: Install the libraries
           ansible.builtin.include_role:
             name: keyops.lifecycle.prepare
-      rescue:
-        - name: Keep the failure
-          ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
-        - name: Summarize
-          ansible.builtin.import_tasks: tasks/summary.yml
-          vars:
-            __keyops_summarized: []
-            __keyops_summary_start:
-              - "{{ ansible_play_hosts | length }} of {{ ansible_play_hosts_all | length }} host(s) {{ 'would be' if ansible_check_mode else 'are' }} prepared."
+        - name: Summarize by key
+          keyops.lifecycle._finish_run:
+            steps: [prepare]
+          run_once: true

@@ -11,7 +11,7 @@
     __keyops_result_of: provision
     __keyops_runs_on: hosts
     __keyops_required: [keyops_keys]
-    __keyops_needs_policy: true
+    __keyops_needs_policy: true  # a key that breaks an ignored policy would stay in use
 
 - name: Provision keys
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

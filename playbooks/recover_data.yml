@@ -21,11 +21,8 @@
         - name: Request the keys or decrypt the data
           ansible.builtin.import_role:
             name: keyops.lifecycle.data_recovery
-      rescue:
-        - name: Keep the failure
-          ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
-        - name: Summarize
-          ansible.builtin.import_tasks: tasks/summary.yml
-          vars:
-            __keyops_summarized: [request, decrypt]
+        - name: Summarize by key
+          keyops.lifecycle._finish_run:
+            steps: [request, decrypt]
+          run_once: true

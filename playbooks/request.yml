@@ -42,19 +42,12 @@
           ansible.builtin.include_role:
             name: keyops.lifecycle.recovery
             tasks_from: request.yml
-      rescue:
-        - name: Keep the failure
-          ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
-        - name: Save the result
-          ansible.builtin.import_tasks: tasks/result.yml
-          vars:
-            __keyops_result_of: request
-
-        - name: Summarize
-          ansible.builtin.import_tasks: tasks/summary.yml
-          vars:
-            __keyops_summarized: [request]
+        - name: Summarize by key
+          keyops.lifecycle._finish_run:
+            steps: [request]
+            result_of: request
+          run_once: true
 
     - name: Warn of mistakes in the inventory
       keyops.lifecycle.inventory_check:

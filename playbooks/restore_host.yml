@@ -35,14 +35,12 @@
             name: keyops.lifecycle.recovery
 
         - name: Fail for a host that the vault does not know
-          ansible.builtin.fail:
-            msg: "{{ __keyops_known.unknown_host }}"
+          keyops.lifecycle._fail:
+            failures:
+              - msg: "{{ __keyops_known.unknown_host }}"
           when: __keyops_known.unknown_host is not none
-      rescue:
-        - name: Keep the failure
-          ansible.builtin.import_tasks: tasks/keep_failure.yml
       always:
-        - name: Summarize
-          ansible.builtin.import_tasks: tasks/summary.yml
-          vars:
-            __keyops_summarized: [request, recover]
+        - name: Summarize by key
+          keyops.lifecycle._finish_run:
+            steps: [request, recover]
+          run_once: true

@@ -48,7 +48,7 @@
                     ~ ' The status above says why, and what to do next.' }}
           when: __keyops_status.not_recoverable > 0 or __keyops_status.unprotected_volumes > 0 or __keyops_status.status.stale is not none
       always:
-        - name: Save the result
-          ansible.builtin.import_tasks: tasks/result.yml
-          vars:
-            __keyops_result_of: status
+        - name: Save the job's result
+          keyops.lifecycle._finish_run:
+            result_of: status
+          run_once: true

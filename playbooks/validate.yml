@@ -29,9 +29,7 @@
   vars: *controller
   tasks:
     - name: Check the variables of every host
-      keyops.lifecycle.inventory_check:
-      vars:
-        __keyops_validates: true
+      keyops.lifecycle._validate_inventory:
       register: __keyops_validated
 
     - name: Show the result

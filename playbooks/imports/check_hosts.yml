@@ -18,7 +18,10 @@
       ansible.builtin.import_tasks: ../tasks/{{ 'start_result' if __keyops_result_of is defined else 'nothing' }}.yml
 
     - name: Check that there are hosts to work on
-      keyops.lifecycle.inventory_check:
+      keyops.lifecycle._require_hosts:
         runs_on: "{{ __keyops_runs_on }}"
         variables: "{{ __keyops_required | default([]) }}"
+        needs_policy: "{{ __keyops_needs_policy | default(false) }}"
+        result_of: "{{ __keyops_result_of | default(omit) }}"
+        is_part: "{{ __keyops_sets_no_result | default(false) }}"
       run_once: true

@@ -8,21 +8,14 @@
   ansible.builtin.include_tasks: switch_shared.yml
   when: __keyops_role == 'rotate' and keyops_rotation.progress.needs_pass | default(false)
 
-- name: Warn of mistakes in the inventory
-  keyops.lifecycle.inventory_check:
+- name: Summarize by key
+  keyops.lifecycle._finish_run:
+    steps: ["{{ __keyops_role }}"]
+    result_of: "{{ __keyops_role }}"
+    is_part: "{{ __keyops_sets_no_result | default(false) }}"
+    after_batches: true
+    warns_of_mistakes: true
   run_once: true
-
-- name: Save the result
-  ansible.builtin.import_tasks: result.yml
-  vars:
-    __keyops_result_of: "{{ __keyops_role }}"
-    __keyops_after_batches: true
-
-- name: Summarize
-  ansible.builtin.import_tasks: summary.yml
-  vars:
-    __keyops_summarized: ["{{ __keyops_role }}"]
-    __keyops_in_lockstep: true
 
 - name: Fail the hosts that failed in their batch
   keyops.lifecycle._fail:

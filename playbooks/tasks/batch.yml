@@ -5,7 +5,7 @@
 # Run the role __keyops_role on one batch of keyops_serial. Ansible ends the run when all hosts of a batch fail, so a failure is only recorded
 # here, and after_batches.yml fails the host. For the same reason, the collection's modules report an unreachable host as a failure.
 
-# This check is not rescued. It covers the hosts of all batches, and the role does not repeat it.
+# This check is not rescued. It covers the hosts of all batches.
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
     strict: "{{ keyops_strict | default(false) }}"

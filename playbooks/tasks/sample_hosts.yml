@@ -5,10 +5,8 @@
 # One pass over the variables of all hosts. The later tasks evaluate those of the few hosts that differ (vars/samples.yml).
 # With keyops_strict, this task also refuses mistakes in the inventory.
 - name: Read the inventory
-  keyops.lifecycle.inventory_check:
+  keyops.lifecycle._sample_hosts:
     strict: "{{ keyops_strict | default(false, true) }}"
-    only_if_strict: true
-  vars:
-    __keyops_takes_samples: true
+    refuses_mistakes: true
   register: __keyops_sampled
   run_once: true

@@ -17,9 +17,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
 
-#: The role audit sets this variable. Its scan reports an absent token as a location that was not searched.
-_SKIPS_OFFLINE_TOKENS = "__keyops_skips_offline_tokens"
-
 
 class ActionModule(LifecycleAction):
     """Report PKCS#11 tokens, their objects, and the key attributes that they enforce."""
@@ -31,7 +28,7 @@ class ActionModule(LifecycleAction):
         try:
             return self.process(task)
         except HostFailed as error:
-            if _SKIPS_OFFLINE_TOKENS not in self._variables or error.result.get("error_class") != TokenMissing.__name__:
+            if not task.params["_skips_offline_tokens"] or error.result.get("error_class") != TokenMissing.__name__:
                 raise
             issuers = DeclaredIssuers(self._templar, self._variables)
             online = [item for item in task.params["tokens"] if not issuers.is_offline_token(task.host, item["uri"])]

@@ -17,8 +17,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_archive import run
 
-#: The role archive sets this variable, so that the signing keys in ``keyops_keys`` are compared with the register.
-_REGISTERS_DECLARED = "__keyops_registers_declared"
 #: The options of an item that show whether it is a signing key in a file.
 _SELECTING_OPTIONS = ("key", "usage", "purpose", "algorithm", "state")
 
@@ -34,7 +32,7 @@ class ActionModule(LifecycleAction):
     may_make_vault = True
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
-        if not self._variables.get(_REGISTERS_DECLARED):
+        if not task.params["_registers_declared"]:
             return run(task)
         # Not at the top: the schema of keyops_keys is slow to load, and only the role needs it here.
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations

@@ -27,9 +27,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import dec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_compromise import run
 
-#: The variable in which the playbook has the hosts of ``fleet`` that --limit includes.
-_WITHIN_LIMIT = "__keyops_fleet_within_limit"
-
 
 class ActionModule(LifecycleAction):
     """Ban compromised keys and report the remaining steps."""
@@ -54,7 +51,8 @@ class ActionModule(LifecycleAction):
             raise OptionError("found, found_as: specify only one of them")
 
         given = set(task.params["fleet"])
-        outside_limit = given.difference(self._variables.get(_WITHIN_LIMIT, given))  # they have registered nothing
+        within_limit = task.params.get("_within_limit")
+        outside_limit = set() if within_limit is None else given.difference(within_limit)  # they registered nothing
         hosts_to_read = {*task.hosts, "localhost"} - outside_limit
         fleet = []
         found = {}

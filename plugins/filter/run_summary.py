@@ -2,11 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Summarize what the roles did, by key.
-
-Only key references, key IDs, outcomes and error messages are read, so no option and no secret can reach the summary.
-A host can choose these texts, so their control characters are escaped.
-"""
+"""Summarize what the roles did, by key. plugin_utils/_report/summary.py writes the lines."""
 
 from __future__ import annotations
 
@@ -60,15 +56,10 @@ _value:
   elements: str
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import failure_lines
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.key_outcomes import Outcome, read_outcomes
-
-_SHOWN = 10
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import play_hosts, summary
 
 
 def run_summary(
@@ -83,74 +74,12 @@ def run_summary(
     Keys with problems come first. After ten keys, one line counts the rest. ``steps`` names the work to report, such as
     ``provision`` or ``rotate``. With ``explain``, indented lines give the cause and remedy of each failure.
     """
-    keys: dict[tuple[str, str], list[Outcome]] = {}
-    for host in hosts:
-        for outcome in read_outcomes(hostvars[host], steps, check_mode, explain):
-            key = outcome.row.get("key") or outcome.row.get("key_id") or ""
-            keys.setdefault((host, key), []).append(outcome)
-
-    ordered = sorted(keys, key=lambda name: not any(outcome.undone for outcome in keys[name]))
-    shown = {name: keys[name] for name in ordered[:_SHOWN]}
-    if explain:
-        lines = _format_explained(shown, check_mode)
-    else:
-        lines = [_format_key_line(host, outcomes, check_mode) for (host, _key), outcomes in shown.items()]
-    if len(ordered) > _SHOWN:
-        lines.append(f"and {len(ordered) - _SHOWN} more")
-        lines += _format_services({name: keys[name] for name in ordered[_SHOWN:]})
-    if not lines:
-        return ["No key would be changed." if check_mode else "No key was changed."]
-    return lines
-
-
-def _format_explained(keys: Mapping[tuple[str, str], list[Outcome]], check_mode: bool) -> list[str]:
-    """Return the line of each host and key, followed by the messages that no other line of that host includes."""
-    errors = {}
-    for name, outcomes in keys.items():
-        errors[name] = [outcome.error for outcome in outcomes if outcome.error and outcome.error["message"]]
-
-    lines = []
-    for (host, key), own_errors in failure_lines.drop_repeated(errors).items():
-        outcomes = keys[host, key]
-        if own_errors:  # the explanation ends with the classes
-            outcomes = [_remove_class(outcome) for outcome in outcomes]
-        lines.append(_format_key_line(host, outcomes, check_mode))
-        lines += failure_lines.format_errors(own_errors, key)
-    return lines
-
-
-def _format_services(keys: Mapping[tuple[str, str], list[Outcome]]) -> Iterator[str]:
-    """Yield one line for each service of these hosts and keys that was not notified, and for each reason."""
-    hosts_by_text: dict[str, dict[str, None]] = {}
-    for (host, _key), outcomes in keys.items():
-        for outcome in outcomes:
-            if outcome.is_about_service:
-                hosts_by_text.setdefault(outcome.text, {})[host] = None
-    for text, hosts in hosts_by_text.items():
-        yield escape_controls(f"{', '.join(hosts)}: {text}")
-
-
-def _remove_class(outcome: Outcome) -> Outcome:
-    """Return an outcome whose text does not end with the class of its error."""
-    if outcome.error is None:
-        return outcome
-    return replace(outcome, text=outcome.text.removesuffix(f" ({outcome.error['class'] or 'see above'})"))
-
-
-def _format_key_line(host: str, outcomes: list[Outcome], check_mode: bool) -> str:
-    """Return the summary line of one key: its host, location and short ID, and everything that happened to it."""
-    key_id = None
-    texts = []
-    for outcome in outcomes:
-        if key_id is None and outcome.row.get("key_id"):
-            key_id = outcome.row["key_id"][:16]
-        text = outcome.text
-        if check_mode and not (outcome.undone or outcome.is_about_service):
-            text = f"would be {text}"
-        if text not in texts:
-            texts.append(text)
-    names = [name for name in (host, outcomes[0].row.get("key"), key_id) if name]
-    return escape_controls(f"{' '.join(names)}: {', '.join(texts)}")
+    summarized = []
+    for name in hosts:
+        variables = hostvars[name]
+        summarized.append(play_hosts.Host(name, variables, False, play_hosts.read_deferred_failure(variables)))
+    keys = summary.read_keys(summarized, steps, check_mode, explain)
+    return summary.format_keys(keys, check_mode, explain) or [summary.describe_no_change(check_mode)]
 
 
 class FilterModule:

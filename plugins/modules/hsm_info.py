@@ -57,6 +57,10 @@ options:
         type: bool
         default: false
         version_added: 1.3.0
+  _skips_offline_tokens:
+    description: Internal. Leave out an absent token of an offline CA, instead of failing.
+    type: bool
+    version_added: 1.4.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
@@ -277,6 +281,7 @@ ARGUMENT_SPEC = {
             "rehearse": {"type": "bool", "default": False},
         },
     },
+    "_skips_offline_tokens": {"type": "bool"},
 }
 
 

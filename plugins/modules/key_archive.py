@@ -22,6 +22,15 @@ description:
     have changed. Then a new revision is added.
   - The host keeps a receipt. M(keyops.lifecycle.csr) and M(keyops.lifecycle.private_key) require it before a key is
     certified, replaced or removed.
+options:
+  _standalone:
+    description: Internal. The playbook creates no key, directory or user, so check mode must not presume any.
+    type: bool
+    version_added: 1.4.0
+  _registers_declared:
+    description: Internal. Also compare the signing keys in C(keyops_keys) with the signing register.
+    type: bool
+    version_added: 1.4.0
 extends_documentation_fragment:
   - keyops.lifecycle.key_archive
   - keyops.lifecycle.options.policy
@@ -181,6 +190,8 @@ ARGUMENT_SPEC = {
     **_options.STATE_DIR,
     **_options.POLICY,
     **_options.ARCHIVED_KEYS,
+    "_standalone": {"type": "bool"},
+    "_registers_declared": {"type": "bool"},
 }
 
 

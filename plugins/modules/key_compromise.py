@@ -74,6 +74,11 @@ options:
   dest:
     description: Path on the controller for the report.
     type: path
+  _within_limit:
+    description: Internal. The hosts of O(fleet) that C(--limit) includes.
+    type: list
+    elements: str
+    version_added: 1.4.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.revocations
   - keyops.lifecycle.recovery_groups.present
@@ -180,6 +185,7 @@ ARGUMENT_SPEC = {
     "found_as": {"type": "str"},
     "revoke_first": {"type": "bool", "default": False},
     "dest": {"type": "path"},
+    "_within_limit": {"type": "list", "elements": "str"},
 }
 
 

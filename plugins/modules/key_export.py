@@ -215,6 +215,10 @@ options:
     type: dict
     default: {}
     version_added: 1.1.0
+  _standalone:
+    description: Internal. The playbook creates no key, directory or user, so check mode must not presume any.
+    type: bool
+    version_added: 1.4.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
@@ -443,6 +447,7 @@ ARGUMENT_SPEC = {
     },
     "key_owner": {"type": "str", "no_log": False},
     "key_owners": {"type": "dict", "default": {}, "no_log": False},
+    "_standalone": {"type": "bool"},
 }
 
 

@@ -134,6 +134,10 @@ options:
     elements: dict
     default: []
     version_added: 1.3.0
+  _reads_policy:
+    description: Internal. Read C(keyops_policy) instead of O(policy), so that a missing file only warns.
+    type: bool
+    version_added: 1.4.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
   - keyops.lifecycle.options.letters
@@ -261,6 +265,7 @@ ARGUMENT_SPEC = {
             "group": {"type": "str"},
         },
     },
+    "_reads_policy": {"type": "bool"},
 }
 
 

@@ -124,6 +124,10 @@ options:
     description: The requester's certificate, as PEM text or as an absolute path on this host.
     type: str
     required: true
+  _reads_policy:
+    description: Internal. Read C(keyops_policy) instead of O(policy), so that a missing file only warns.
+    type: bool
+    version_added: 1.4.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
   - keyops.lifecycle.options.letters
@@ -254,6 +258,7 @@ ARGUMENT_SPEC = {
     "signing_key_passphrase": {"type": "str", "no_log": True},
     "signing_key_pin": {"type": "str", "no_log": True},
     "signing_certificate": {"type": "str", "required": True},
+    "_reads_policy": {"type": "bool"},
 }
 
 

@@ -75,7 +75,7 @@ ALLOWED = {
     "module_utils/_tasks/key_export.py": EXPORT_FORMAT,
     "plugin_utils/_certificates/acme/acme_account_key.py": "acme.account_key refuses a URI without quoting it",
     "plugin_utils/_policy/policy_evaluation.py": "the values of the policy's rule protection",
-    "plugin_utils/_tasks/inventory_check.py": EXPORT_FORMAT,
+    "plugin_utils/_validation/inventory_mistakes.py": EXPORT_FORMAT,
     "plugin_utils/_tasks/key_export.py": "the value token of the policy's rule for exports",
     "plugin_utils/_tasks/key_recovery.py": "the option format: age",
     "playbooks/vars/agent_keys.yml": SECRET_OPTIONS,

@@ -20,7 +20,13 @@ class TokenItem(TypedDict):
     rehearse: bool
 
 
-class Options(StateDirOptions):
+class _InternalOptions(TypedDict, total=False):
+    """The options that only the collection sets."""
+
+    _skips_offline_tokens: bool | None
+
+
+class Options(StateDirOptions, _InternalOptions):
     """The options of hsm_info."""
 
     tokens: list[TokenItem]

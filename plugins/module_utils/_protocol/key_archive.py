@@ -46,7 +46,14 @@ class ArchiveSettings(RecoveryGroupOptions):
     on_refusal: str
 
 
-class Options(ArchiveSettings, StateDirOptions, PolicyOptions):
+class _InternalOptions(TypedDict, total=False):
+    """The options that only the collection sets."""
+
+    _registers_declared: bool | None
+    _standalone: bool | None
+
+
+class Options(ArchiveSettings, StateDirOptions, PolicyOptions, _InternalOptions):
     """The module's options."""
 
     keys: list[KeyItem]

@@ -5,12 +5,18 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
 
 
-class Options(IncidentOptions):
+class _InternalOptions(TypedDict, total=False):
+    """The options that only the collection sets."""
+
+    _within_limit: list[str] | None
+
+
+class Options(IncidentOptions, _InternalOptions):
     """The module's options."""
 
     key_ids: list[str]

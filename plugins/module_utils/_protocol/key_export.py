@@ -64,7 +64,13 @@ class ExportItem(TypedDict):
     group: str | None
 
 
-class Options(PolicyOptions, StateDirOptions):
+class _InternalOptions(TypedDict, total=False):
+    """The options that only the collection sets."""
+
+    _standalone: bool | None
+
+
+class Options(PolicyOptions, StateDirOptions, _InternalOptions):
     """The module's options."""
 
     exports: list[ExportItem]

@@ -46,7 +46,13 @@ class IntoOption(TypedDict):
     group: str | None
 
 
-class Options(StateDirOptions, PolicyOptions):
+class _InternalOptions(TypedDict, total=False):
+    """The options that only the collection sets."""
+
+    _reads_policy: bool | None
+
+
+class Options(StateDirOptions, PolicyOptions, _InternalOptions):
     """The module's options."""
 
     agent_files: str | None

@@ -31,7 +31,13 @@ class PinItem(TypedDict):
     through_memory: bool
 
 
-class Options(StateDirOptions, PolicyOptions):
+class _InternalOptions(TypedDict, total=False):
+    """The options that only the collection sets."""
+
+    _reads_policy: bool | None
+
+
+class Options(StateDirOptions, PolicyOptions, _InternalOptions):
     """The module's options."""
 
     agent_files: str | None

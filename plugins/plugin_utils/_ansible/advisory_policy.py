@@ -12,26 +12,17 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 
-#: A role sets this variable instead of the option ``policy``, in which a failed lookup would fail the task.
-_READS_POLICY = "__keyops_reads_policy"
-#: The playbook drill sets this one, because the policy does not apply to its test key.
-_IS_DRILL = "__keyops_is_drill"
-_POLICY = "keyops_policy"
+VARIABLE = "keyops_policy"
 EMPTY_FILE_WARNING = "the policy is not checked, because its file is empty; restore it"
-
-
-def is_requested(variables: Mapping[str, object]) -> bool:
-    """Return whether there is a policy that the task has to read itself."""
-    return _READS_POLICY in variables and _POLICY in variables and _IS_DRILL not in variables
 
 
 def read(templar: Any, variables: Mapping[str, object]) -> tuple[object, list[str]]:
     """Return the policy as the user wrote it, or None, and a warning if it cannot be read."""
     scope = VariableScope(templar, variables)
     try:
-        policy = scope.evaluate({_POLICY: variables[_POLICY]}, "variable").get(_POLICY)
+        policy = scope.evaluate({VARIABLE: variables[VARIABLE]}, "variable").get(VARIABLE)
     except OptionError as error:
         return None, [f"the policy is not checked: {str(error).removeprefix('variable.')}"]
-    if policy in (None, "") and "from_yaml" in str(variables[_POLICY]):
+    if policy in (None, "") and "from_yaml" in str(variables[VARIABLE]):
         return None, [EMPTY_FILE_WARNING]
     return policy, []

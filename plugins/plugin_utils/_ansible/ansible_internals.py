@@ -200,6 +200,19 @@ class ModuleRunner(ActionBase):
         return bool(self._task.ignore_unreachable)
 
     @property
+    def _ignores_failure(self) -> bool:
+        """Whether the host continues after any failed result."""
+        return bool(self._task.ignore_errors) or self._task.failed_when == [False]
+
+    @property
+    def _hides_result(self) -> bool:
+        return bool(self._task.no_log or C.DEFAULT_NO_LOG)
+
+    @property
+    def _runs_once(self) -> bool:
+        return bool(self._task.run_once)
+
+    @property
     def _transport(self) -> str:
         """The name of the task's connection plugin, or "" if there is none."""
         return getattr(self._connection, "transport", "")
@@ -223,6 +236,14 @@ class ModuleRunner(ActionBase):
     def _show(self, line: str) -> None:
         """Display a line to the user immediately, while the task continues."""
         self._display.display(line)
+
+    def _show_report(self, lines: Sequence[str]) -> None:
+        """Display lines that the result also has, without the quotes and escapes that would spoil a command.
+
+        Output that programs read as JSON gets only the result.
+        """
+        if not self._hides_result and "json" not in C.DEFAULT_STDOUT_CALLBACK:
+            self._show("\n".join(lines))
 
     @contextlib.contextmanager
     def _check_mode(self, predicting: bool) -> Iterator[None]:

@@ -15,8 +15,6 @@ from collections.abc import Hashable, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins
 
-#: A playbook sets this variable on the task of inventory_check that returns the samples.
-REQUEST = "__keyops_takes_samples"
 #: The variable in which a playbook has the samples.
 VARIABLE = "__keyops_samples"
 

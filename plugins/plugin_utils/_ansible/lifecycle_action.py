@@ -18,6 +18,7 @@
    the host had already made: a generated key exists, even if the vault then failed.
 8. A task that may use a shared HSM holds that HSM's lock (shared_hsms.py).
 9. No call repeats a PIN that a token has rejected in this run (run_logins.py).
+10. A failure is noted for the closing summary, unless ``no_log`` hides it (failure_notes.py).
 """
 
 from __future__ import annotations
@@ -62,6 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     controller_paths,
     expected_heads,
     fact_names,
+    failure_notes,
     host_remedies,
     hsm_keys,
     id_file,
@@ -108,8 +110,6 @@ if TYPE_CHECKING:
 HostUnreachable = AnsibleConnectionFailure
 #: A role sets this variable for a task whose message it passes on, so that an unreachable host has a remedy too.
 _FAILS_IF_UNREACHABLE = "__keyops_fails_if_unreachable"
-#: A play lists here the modules for which its playbook creates no key, directory or user.
-_STANDALONE_MODULES = "__keyops_standalone_modules"
 
 _imports = worker_imports.WorkerImports([*worker_imports.list_modules(), *LATE_IMPORTS])
 
@@ -221,6 +221,14 @@ class LifecycleAction(ModuleRunner):
         self._variables = task_vars or {}
         self._user_options = self._take_and_mask_options(self._mask)
         super().run(tmp, task_vars)
+        result = self._run_and_catch_errors()
+        if result.get("failed") and not (self._hides_result or self._ignores_failure):
+            is_for_all = self._runs_once and self._is_in_lockstep()
+            host = failure_notes.ALL_HOSTS if is_for_all else str(self._variables.get("inventory_hostname"))
+            failure_notes.add(self._variables, host, result)
+        return result
+
+    def _run_and_catch_errors(self) -> TaskResult:
         try:
             with contextlib.ExitStack() as resources:
                 resources.callback(_imports.report)
@@ -394,7 +402,8 @@ class LifecycleAction(ModuleRunner):
             arguments["step"] = step
         if relay is not None:
             arguments["relay"] = json.dumps(relay)
-        if self._is_check_mode and self._is_standalone():
+        # If the run has other playbooks, one of them may create what this task needs.
+        if self._is_check_mode and params.get("_standalone") and self._is_in_only_playbook():
             arguments["standalone"] = True
         send = partial(self._send_arguments, module, arguments)
         try:
@@ -429,11 +438,6 @@ class LifecycleAction(ModuleRunner):
             arguments = {**arguments, "logins": logins}
         return self.run_module(module, arguments, self._variables)
 
-    def _is_standalone(self) -> bool:
-        """Return whether it is certain that no earlier task of the run creates anything that this task needs."""
-        module = self._action_name.rpartition(".")[2]
-        return module in self._variables.get(_STANDALONE_MODULES, ()) and self._is_in_only_playbook()
-
     def mask_module_options(self, options: dict[str, Any]) -> None:
         """Mask the secrets in a module's options in place, once Ansible has built the payload for the host."""
         own = {name: value for name, value in options.items() if name in self.argument_spec}
@@ -457,7 +461,7 @@ class LifecycleAction(ModuleRunner):
                 raise PolicyError("policy: the policy file is empty; restore it. For no policy, omit the option")
             self._option_warnings = [*self._option_warnings, advisory_policy.EMPTY_FILE_WARNING]
             params["policy"] = None
-        if self.policy_only_warns and advisory_policy.is_requested(self._variables):
+        if params.get("_reads_policy") and advisory_policy.VARIABLE in self._variables:
             params["policy"], warnings = advisory_policy.read(self._templar, self._variables)
             self._option_warnings = [*self._option_warnings, *warnings]
         for name in self.path_options:

@@ -2,57 +2,22 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The decisions of the role prepare.
-
-A module for them would be a public interface, so the role calls inventory_check with the private variable ``REQUEST``.
-No passphrase or PIN is evaluated.
-"""
+"""Decide which libraries the role prepare must install. No passphrase or PIN is evaluated."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.purpose_profiles import PROFILES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import sudo_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, short_form
 
-REQUEST = "__keyops_preparation"
 #: The options of an item that decide whether its key is archived.
 _ARCHIVING_OPTIONS = ("usage", "purpose", "state", "archive")
 
 
-class Request(TypedDict, total=False):
-    """What the role asks for."""
-
-    #: The result of the task that has run ``sudo -l``, to be checked.
-    sudo: Mapping[str, Any]
-    #: A warning to display, which none of Ansible's modules can do.
-    warning: str
-    #: Return ``needs_secret_sharing``.
-    find_needs: bool
-
-
-def run(request: Request, host: str, scope: VariableScope) -> TaskResult:
-    """Answer a request for one host. Raise HostError if sudo has refused to start a module."""
-    sudo = request.get("sudo", {})
-    refusal = sudo_settings.explain_failure(sudo)
-    if refusal:
-        raise HostError(refusal)
-
-    warnings = sudo_settings.list_warnings(str(sudo.get("stdout", "")))
-    if "warning" in request:
-        warnings.append(request["warning"])
-    result: TaskResult = {"changed": False, "results": [], "warnings": [f"{host}: {text}" for text in warnings]}
-    if request.get("find_needs"):
-        result["needs_secret_sharing"] = _needs_secret_sharing(scope)
-    return result
-
-
-def _needs_secret_sharing(scope: VariableScope) -> bool:
+def needs_secret_sharing(scope: VariableScope) -> bool:
     """Return whether the host declares a disk or a key to archive, and a recovery group with a threshold above 1."""
     try:
         keys = scope.read_items("keyops_keys", _ARCHIVING_OPTIONS)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Set ``keyops_result`` as ``set_stats`` would. Playbooks call inventory_check with the private variable ``REQUEST``.
+"""Set ``keyops_result`` as ``set_stats`` would.
 
 1. A playbook's first task sets a failed result. Ansible can end a run at any later task, and ignores the statistics of
    a task that fails, so the result of an earlier playbook would otherwise remain.
@@ -12,85 +12,48 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from collections.abc import Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_heads, run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import job_result
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.job_result import Host, JobResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.job_result import JobResult
 
-#: The task variable that selects the step: ``start`` or ``finish``.
-REQUEST = "__keyops_result_step"
-#: The variable with the playbook's name.
-PLAYBOOK = "__keyops_result_of"
-#: A playbook that continues after an imported one sets this variable.
-_IS_PART = "__keyops_sets_no_result"
-_AFTER_BATCHES = "__keyops_after_batches"
 #: Topics of run notes. Each note is the number of a playbook in the run.
 _STARTED = "started playbooks"
 _FAILED = "failed playbooks"
 
 
-def run(variables: Mapping[str, Any], evaluate: Callable[[str], object], lockstep: bool) -> TaskResult:
-    """Run the step that the task's variables select. ``evaluate`` returns the value of one of them."""
-    playbook = str(evaluate(PLAYBOOK))
-    number = len(run_notes.read(_STARTED))
-    if variables[REQUEST] == "start":
-        run_notes.add(_STARTED, str(number + 1))
-        return _publish(variables, JobResult(playbook, "failed"))
+def start(playbook: str, is_part: bool) -> TaskResult:
+    """Return the members of a task's result that count a playbook as failed."""
+    run_notes.add(_STARTED, str(_count_started() + 1))
+    return _publish(JobResult(playbook, "failed"), is_part)
 
-    if not lockstep:  # such strategies ignore run_once
-        topic = f"hosts that have finished playbook {number}"
-        run_notes.add(topic, variables["inventory_hostname"])
-        if not run_notes.read(topic).issuperset(variables["ansible_play_hosts"]):
-            return {"changed": False, "results": []}
 
-    result = _read_result(playbook, variables, evaluate)
+def finish(result: JobResult, is_part: bool) -> TaskResult:
+    """Return the members of a task's result that set the real result.
+
+    Args:
+        is_part: Another playbook has imported this one and continues after it, so nothing is set.
+    """
     if result.outcome == "failed":
-        run_notes.add(_FAILED, str(number))
-    return _publish(variables, result)
+        run_notes.add(_FAILED, str(_count_started()))
+    return _publish(result, is_part)
 
 
-def finish_without_hosts(variables: Mapping[str, Any]) -> TaskResult:
-    """Set the result of a playbook whose plays Ansible will skip, because the limit excludes all their hosts."""
-    return _publish(variables, job_result.read_hosts(str(variables[PLAYBOOK]), []))
+def note_finished_host(host: str, active_hosts: Iterable[str]) -> bool:
+    """Note that a host has finished the current playbook, and return whether all active hosts have."""
+    topic = f"hosts that have finished playbook {_count_started()}"
+    run_notes.add(topic, host)
+    return run_notes.read(topic).issuperset(active_hosts)
 
 
-def _publish(variables: Mapping[str, Any], result: JobResult) -> TaskResult:
-    current = str(len(run_notes.read(_STARTED)))
-    earlier_failures = run_notes.read(_FAILED) - {current}
-    if earlier_failures or variables.get(_IS_PART):
-        return {"changed": False, "results": []}
+def _count_started() -> int:
+    return len(run_notes.read(_STARTED))
+
+
+def _publish(result: JobResult, is_part: bool) -> TaskResult:
+    earlier_failures = run_notes.read(_FAILED) - {str(_count_started())}
+    if earlier_failures or is_part:
+        return {}
     data = {"keyops_result": result.export(run_heads.find_newest())}
-    return {"changed": False, "results": [], "ansible_stats": {"data": data, "per_host": False, "aggregate": False}}
-
-
-def _read_result(playbook: str, variables: Mapping[str, Any], evaluate: Callable[[str], object]) -> JobResult:
-    has_failed = len(variables["ansible_play_hosts"]) < len(variables["ansible_play_hosts_all"])
-    host = Host(variables["inventory_hostname"], variables, has_failed)
-    if playbook == "audit":
-        return job_result.read_audit(host, str(evaluate("keyops_audit_fail_at")))
-    if playbook == "status":
-        return job_result.read_status(host)
-    if playbook == "request":
-        return job_result.read_request(host)
-    if playbook == "recover":
-        return job_result.read_recovery(host, str(evaluate("keyops_request_id") or ""))
-    return job_result.read_hosts(playbook, _read_hosts(variables))
-
-
-def _read_hosts(variables: Mapping[str, Any]) -> Iterator[Host]:
-    active = set(variables["ansible_play_hosts"])
-    for name in variables["ansible_play_hosts_all"]:
-        own = read_host_variables(name, variables)
-        will_fail = _AFTER_BATCHES in variables and _has_deferred_failure(own)
-        yield Host(name, own, will_fail or name not in active)
-
-
-def _has_deferred_failure(variables: Mapping[str, Any]) -> bool:
-    """Return whether playbooks/tasks/after_batches.yml is about to fail a host."""
-    if variables.get("__keyops_host_failure") or variables.get("__keyops_service_down"):
-        return True
-    return not variables.get("__keyops_batch_succeeded")
+    return {"ansible_stats": {"data": data, "per_host": False, "aggregate": False}}

@@ -4,14 +4,14 @@
 
 """Build ``keyops_result`` from the results that a playbook has registered (docs/reference/awx.md).
 
-Whether a host has failed is taken from Ansible, so that the outcome agrees with the exit code. AWX makes the result an
-extra variable of the next job, which would evaluate templates in it. Every text therefore passes through ``_sanitize``.
+AWX makes the result an extra variable of the next job, which would evaluate templates in it. Every text therefore
+passes through ``_sanitize``.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any, Literal
 
@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import q
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.failure_lines import shorten
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.key_outcomes import Outcome, read_outcomes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.play_hosts import Host
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.volume_states import FAILING
 
 _MAX_FAILURES = 25
@@ -38,15 +39,6 @@ _SEE_OUTPUT = "See the job's output."
 #: The position within a Jinja delimiter, or within the header that would select other delimiters.
 _WITHIN_DELIMITER = re.compile(r"(?<=\{)(?=[{%#])|(?<=[}%#])(?=\})|(?<=#)(?=jinja2)")
 _PIN = re.compile(r"(?<=pin-value=)[^&;]+", re.IGNORECASE)
-
-
-@dataclass(frozen=True)
-class Host:
-    """A host of the play, with its unevaluated variables."""
-
-    name: str
-    variables: Mapping[str, Any] = field(repr=False)
-    has_failed: bool
 
 
 @dataclass(frozen=True)
@@ -96,12 +88,30 @@ def _sanitize(text: str, limit: int) -> str | None:
     return shorten(_WITHIN_DELIMITER.sub(" ", line), limit) or None
 
 
+def read(playbook: str, hosts: Iterable[Host], own: Host, evaluate: Callable[[str], object]) -> JobResult:
+    """Return a playbook's result.
+
+    Args:
+        own: The task's own host, which counts as failed if any host has. Some playbooks register everything there.
+        evaluate: Returns the value of one of its variables.
+    """
+    if playbook == "audit":
+        return read_audit(own, str(evaluate("keyops_audit_fail_at")))
+    if playbook == "status":
+        return read_status(own)
+    if playbook == "request":
+        return read_request(own)
+    if playbook == "recover":
+        return read_recovery(own, str(evaluate("keyops_request_id") or ""))
+    return read_hosts(playbook, hosts)
+
+
 def read_hosts(playbook: str, hosts: Iterable[Host]) -> JobResult:
     """Return the result of a playbook that works on the keys of each host."""
     counts = dict.fromkeys(("hosts", "failed_hosts", "changed", "unfinished"), 0)
     failures: list[Failure] = []
     for host in hosts:
-        outcomes = read_outcomes(host.variables, [playbook], check_mode=False, explain=True)
+        outcomes = read_outcomes(host.variables, [playbook], check_mode=False, explain=True, failure=host.failure)
         of_keys = [outcome for outcome in outcomes if _name_key(outcome) and not outcome.is_about_service]
         counts["hosts"] += 1
         counts["changed"] += len({_name_key(outcome) for outcome in of_keys if not outcome.undone})
@@ -137,16 +147,14 @@ def _list_host_failures(host: Host, outcomes: Sequence[Outcome]) -> list[Failure
 
 
 def _read_host_error(host: Host, outcomes: Sequence[Outcome]) -> ErrorRow:
-    """Return why a host has failed. playbooks/tasks/record_failure.yml does not run for an unreachable one."""
-    message = host.variables.get("__keyops_host_failure")
-    if message:
-        error_class = host.variables.get("__keyops_host_error", {}).get("error_class")
-        return {"class": str(error_class or ""), "message": quoted_variables.hide(str(message))}
+    """Return why a host has failed. No failure is noted if it was unreachable, or another module has failed."""
+    if host.failure and host.failure.message:
+        return {"class": host.failure.error_class, "message": host.failure.message}
 
     for outcome in outcomes:
         if outcome.error and outcome.error["class"]:
             return outcome.error
-    message = "The host was unreachable, or an earlier failure stopped it. Correct that, and run the playbook again."
+    message = "The host was unreachable, or a task has failed. Correct the cause in the job's output, and run again."
     return {"class": HostError.__name__, "message": message}
 
 

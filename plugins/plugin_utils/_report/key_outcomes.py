@@ -17,6 +17,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failure_notes import HostFailure
 
 _DISK_ACTIONS = {
     "enrolled": "given a disk key",
@@ -50,8 +51,10 @@ class Outcome:
     is_lost: bool = False
 
 
-def read_outcomes(variables: Mapping[str, Any], steps: Sequence[str], check_mode: bool, explain: bool) -> list[Outcome]:
-    """Return what these steps did on one host. With ``explain``, include the failures of their helper tasks."""
+def read_outcomes(
+    variables: Mapping[str, Any], steps: Sequence[str], check_mode: bool, explain: bool, failure: HostFailure | None
+) -> list[Outcome]:
+    """Return what these steps did on one host. With ``explain``, include ``failure`` and those of helper tasks."""
     outcomes: list[Outcome] = []
     for step in steps:
         outcomes += _STEPS[step](variables, check_mode)
@@ -59,7 +62,7 @@ def read_outcomes(variables: Mapping[str, Any], steps: Sequence[str], check_mode
         outcomes += _read_other_failures(variables, steps)
         if not any(outcome.error for outcome in outcomes):
             outcomes += _read_rotation_failure(variables, steps)
-        outcomes += _read_host_failure(variables, outcomes)
+        outcomes += _read_host_failure(failure, outcomes)
     outcomes += _read_trust_files(variables, steps)
     outcomes += _read_services(variables, steps)
     return outcomes
@@ -161,13 +164,12 @@ def _read_rotation_failure(variables: Mapping[str, Any], steps: Sequence[str]) -
         yield _describe_failure(rotation)
 
 
-def _read_host_failure(variables: Mapping[str, Any], known: Sequence[Outcome]) -> list[Outcome]:
-    """Return the failure that playbooks/tasks/record_failure.yml has recorded, unless it repeats a known error."""
-    message = quoted_variables.hide(str(variables.get("__keyops_host_failure") or ""))
+def _read_host_failure(failure: HostFailure | None, known: Sequence[Outcome]) -> list[Outcome]:
+    """Return the failure that has stopped a host, unless it repeats a known error."""
     known_messages = [outcome.error["message"] for outcome in known if outcome.error]
-    if not message or any(text and text in message for text in known_messages):
+    if failure is None or any(text and text in failure.message for text in known_messages):
         return []
-    return [_describe_failure({"msg": message})]
+    return [_describe_failure({"msg": failure.message, "error_class": failure.error_class})]
 
 
 def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
@@ -344,6 +346,7 @@ def _read_decrypt(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[O
 
 
 _STEPS: dict[str, Callable[[Mapping[str, Any], bool], Iterator[Outcome]]] = {
+    "prepare": lambda _variables, _check_mode: iter(()),  # it touches no key
     "provision": _read_provision,
     "archive": _read_archive,
     "rotate": _read_rotate,

@@ -14,10 +14,11 @@
     vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
+    _registers_declared: true
+    _standalone: "{{ __keyops_standalone | default(omit) }}"
   register: __keyops_archived
   failed_when: __keyops_archived is failed and __keyops_archived.error_class | default('') != 'KeyLost'
   vars:
-    __keyops_registers_declared: true
     # The options of delivered keys are not evaluated. If an item lacks the option key, the filter refuses the whole list.
     __keyops_to_archive: >-
       {{ (__keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) | list

@@ -22,8 +22,7 @@
 - name: Inspect the host's tokens
   keyops.lifecycle.hsm_info:
     tokens: "{{ keyops_audit_tokens | map('combine', {'rehearse': false}) | list }}"
-  vars:
-    __keyops_skips_offline_tokens: true
+    _skips_offline_tokens: true  # the scan reports an absent token as a location that was not searched
   register: __keyops_audit_probed
   when: keyops_audit_tokens | length > 0
   ignore_unreachable: true

@@ -3,9 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 - name: Read the inventory
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_takes_samples: true
+  keyops.lifecycle._sample_hosts:
   register: __keyops_audit_sampled
   run_once: true
 

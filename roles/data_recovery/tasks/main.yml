@@ -9,10 +9,10 @@
   run_once: true
 
 - name: Require keyops_vault
-  ansible.builtin.assert:
-    that: query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
-    fail_msg: Set keyops_vault, with a credential that may request and restore keys.
-    quiet: true
+  keyops.lifecycle._fail:
+    failures:
+      - msg: Set keyops_vault, with a credential that may request and restore keys.
+  when: query('ansible.builtin.varnames', '^keyops_vault$') | length == 0
 
 - name: Ensure that the requester has a key and a certificate
   ansible.builtin.include_role:
@@ -38,16 +38,15 @@
     - __keyops_data_before.sound
     - __keyops_data_before.key_owner != keyops_data_owner
 
-- name: Check that the sealed directory is unmodified and belongs to this owner
-  ansible.builtin.assert:
-    that:
-      - __keyops_data_before.sound
-      - __keyops_data_before.key_owner == __keyops_data_owner_found.key_owner | default(keyops_data_owner)
-    fail_msg: >-
-      {{ keyops_data_folder }} was sealed{{ ' and has since been modified: ' ~ __keyops_data_before.problems | join('; ')
-      if __keyops_data_before.problems else ' for another owner. Choose another keyops_data_folder' }}.
-    quiet: true
-  when: __keyops_data_before.sealed
+- name: Fail if the sealed directory is modified, or belongs to another owner
+  keyops.lifecycle._fail:
+    failures:
+      - msg: >-
+          {{ keyops_data_folder }} was sealed{{ ' and has since been modified: ' ~ __keyops_data_before.problems | join('; ')
+          if __keyops_data_before.problems else ' for another owner. Choose another keyops_data_folder' }}.
+  when:
+    - __keyops_data_before.sealed
+    - not __keyops_data_before.sound or __keyops_data_before.key_owner != __keyops_data_owner_found.key_owner | default(keyops_data_owner)
 
 - name: Request the keys
   ansible.builtin.include_tasks: ask.yml

@@ -18,6 +18,7 @@
         vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
         policy: "{{ keyops_policy | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
+        _standalone: "{{ __keyops_standalone | default(omit) }}"
       register: __keyops_delivered
   always:
     - name: Count the changes of a failed task in the recap

@@ -13,25 +13,22 @@
   check_mode: false
 
 - name: Check the settings of sudo
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_preparation:
-      sudo:
-        stdout: "{{ __keyops_sudo.stdout | default('') }}"
-        module_stderr: "{{ __keyops_sudo.module_stderr | default('') }}"
+  keyops.lifecycle._check_sudo:
+    stdout: "{{ __keyops_sudo.stdout | default('') }}"
+    module_stderr: "{{ __keyops_sudo.module_stderr | default('') }}"
 
 - name: Detect the package manager and Python
   ansible.builtin.setup:
     gather_subset: ["!all", "!min", pkg_mgr, python]  # not the environment, which may hold a credential
   when: ansible_facts.pkg_mgr is not defined or ansible_facts.python is not defined
 
-- name: Check that the package names are known
-  ansible.builtin.assert:
-    that: keyops_packages is defined or ansible_facts.pkg_mgr in __keyops_distributions
-    fail_msg: >-
-      The package names are not known for this host's package manager ({{ ansible_facts.pkg_mgr }}), only for
-      {{ __keyops_distributions | join(', ') }}. List the packages for cryptography and pycryptodomex in keyops_packages.
-    quiet: true
+- name: Fail if the package names are not known
+  keyops.lifecycle._fail:
+    failures:
+      - msg: >-
+          The package names are not known for this host's package manager ({{ ansible_facts.pkg_mgr }}), only for
+          {{ __keyops_distributions | join(', ') }}. List the packages for cryptography and pycryptodomex in keyops_packages.
+  when: keyops_packages is undefined and ansible_facts.pkg_mgr not in __keyops_distributions
 
 - name: Install the packages, and explain a failure
   block:
@@ -42,12 +39,13 @@
       become: true
   rescue:
     - name: Explain the failure
-      ansible.builtin.fail:
-        msg: >-
-          {{ [__keyops_to_install, __keyops_disk_packages] | flatten | join(', ') }} cannot be installed:
-          {{ ansible_failed_result.msg | default('see above') }}.
-          {{ __keyops_distributions[ansible_facts.pkg_mgr].remedy | default('') }}
-          To use other package names, set keyops_packages and keyops_token_packages.
+      keyops.lifecycle._fail:
+        failures:
+          - msg: >-
+              {{ [__keyops_to_install, __keyops_disk_packages] | flatten | join(', ') }} cannot be installed:
+              {{ ansible_failed_result.msg | default('see above') }}.
+              {{ __keyops_distributions[ansible_facts.pkg_mgr].remedy | default('') }}
+              To use other package names, set keyops_packages and keyops_token_packages.
 
 # A host may have several Python installations, and Ansible may have discovered one that the packages are not for.
 - name: Check that the modules' Python interpreter can import the libraries
@@ -59,8 +57,9 @@
   when: not ansible_check_mode
 
 - name: Fail if the interpreter cannot import the libraries
-  ansible.builtin.fail:
-    msg: >-
-      {{ ansible_facts.python.executable }}, which runs the modules on this host, cannot import the libraries that
-      were installed. Set ansible_python_interpreter to the system's own Python (/usr/bin/python3) for this host.
+  keyops.lifecycle._fail:
+    failures:
+      - msg: >-
+          {{ ansible_facts.python.executable }}, which runs the modules on this host, cannot import the libraries that
+          were installed. Set ansible_python_interpreter to the system's own Python (/usr/bin/python3) for this host.
   when: __keyops_imported.rc | default(0) != 0

@@ -22,14 +22,12 @@
   check_mode: false
 
 - name: Warn that the virtual environment leaves FIPS mode
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_preparation:
-      warning: >-
-        This host is in FIPS mode, but post-quantum keys need PyPI's cryptography, which ignores that mode.
-        Modules that run in {{ keyops_token_python }} handle all keys outside the host's FIPS provider (audit finding KL057).
-        To stay in FIPS mode, move the post-quantum keys to another host, set keyops_post_quantum to false,
-        remove {{ __keyops_token_venv }} and run prepare again. Without tokens, also unset ansible_python_interpreter.
+  keyops.lifecycle._warn:
+    msg: >-
+      This host is in FIPS mode, but post-quantum keys need PyPI's cryptography, which ignores that mode.
+      Modules that run in {{ keyops_token_python }} handle all keys outside the host's FIPS provider (audit finding KL057).
+      To stay in FIPS mode, move the post-quantum keys to another host, set keyops_post_quantum to false,
+      remove {{ __keyops_token_venv }} and run prepare again. Without tokens, also unset ansible_python_interpreter.
   when: __keyops_leaves_fips.rc | default(1) == 0
 
 - name: Upgrade cryptography
@@ -47,8 +45,9 @@
       changed_when: false
   rescue:
     - name: Explain the failure
-      ansible.builtin.fail:
-        msg: >-
-          Post-quantum keys need {{ __keyops_post_quantum_library }} in {{ __keyops_token_venv }}:
-          {{ ansible_failed_result.stderr_lines | default([]) | last | default(ansible_failed_result.msg) | trim('.') }}.
-          Only PyPI's wheels are known to have the algorithms. To continue without them, set keyops_post_quantum to false.
+      keyops.lifecycle._fail:
+        failures:
+          - msg: >-
+              Post-quantum keys need {{ __keyops_post_quantum_library }} in {{ __keyops_token_venv }}:
+              {{ ansible_failed_result.stderr_lines | default([]) | last | default(ansible_failed_result.msg) | trim('.') }}.
+              Only PyPI's wheels are known to have the algorithms. To continue without them, set keyops_post_quantum to false.

@@ -3,9 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 - name: Find out whether the host's inventory needs secret sharing
-  keyops.lifecycle.inventory_check:
-  vars:
-    __keyops_preparation: {find_needs: true}
+  keyops.lifecycle._host_needs:
   register: __keyops_needs
 
 - name: Report that the host does without pycryptodomex
@@ -41,23 +39,20 @@
       when: __keyops_sharing_wheel.rc | default(1) != 0
 
     - name: Name the interpreter that has it
-      keyops.lifecycle.inventory_check:
-      vars:
-        __keyops_preparation:
-          warning: "To archive or recover keys on this host, set ansible_python_interpreter: {{ keyops_token_python }} for it in the inventory."
+      keyops.lifecycle._warn:
+        msg: "To archive or recover keys on this host, set ansible_python_interpreter: {{ keyops_token_python }} for it in the inventory."
       when: not __keyops_names_environment | bool
   rescue:
     - name: Fail if the host needs it
-      ansible.builtin.fail:
-        msg: >-
-          This host's keys cannot be archived without pycryptodomex. The package {{ __keyops_sharing_package }} did not provide it:
-          {{ __keyops_sharing_attempt.msg | default('it is for another Python', true) }}.
-          {{ __keyops_distributions[ansible_facts.pkg_mgr].remedy }}
-          Its wheel was not installed either: {{ ansible_failed_result.msg | default('see above') }}
+      keyops.lifecycle._fail:
+        failures:
+          - msg: >-
+              This host's keys cannot be archived without pycryptodomex. The package {{ __keyops_sharing_package }} did not provide it:
+              {{ __keyops_sharing_attempt.msg | default('it is for another Python', true) }}.
+              {{ __keyops_distributions[ansible_facts.pkg_mgr].remedy }}
+              Its wheel was not installed either: {{ ansible_failed_result.msg | default('see above') }}
       when: __keyops_requires_sharing | bool
 
     - name: Otherwise warn
-      keyops.lifecycle.inventory_check:
-      vars:
-        __keyops_preparation:
-          warning: "{{ __keyops_sharing_absence }} {{ ansible_failed_result.msg | default('') }}"
+      keyops.lifecycle._warn:
+        msg: "{{ __keyops_sharing_absence }} {{ ansible_failed_result.msg | default('') }}"

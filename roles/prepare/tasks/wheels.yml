@@ -34,13 +34,14 @@
 
 # The last line of pip's output is the same for a missing release and for an unreachable index.
 - name: Explain a failure of pip
-  ansible.builtin.fail:
-    msg: >-
-      pip install {{ __keyops_pip_arguments | join(' ') }} has failed:
-      {{ 'the host cannot reach its package index' if __keyops_pip.stderr | default('') is search('Retrying|Could not fetch URL')
-         else __keyops_pip.stderr_lines | default([]) | select | reject('search', 'notice|WARNING') | list | last | default(__keyops_pip.msg) }}.
-      Set keyops_package_index to an index that the host can reach, or keyops_wheels to a directory on the controller with
-      the wheels for the host's Python, including their dependencies.
+  keyops.lifecycle._fail:
+    failures:
+      - msg: >-
+          pip install {{ __keyops_pip_arguments | join(' ') }} has failed:
+          {{ 'the host cannot reach its package index' if __keyops_pip.stderr | default('') is search('Retrying|Could not fetch URL')
+             else __keyops_pip.stderr_lines | default([]) | select | reject('search', 'notice|WARNING') | list | last | default(__keyops_pip.msg) }}.
+          Set keyops_package_index to an index that the host can reach, or keyops_wheels to a directory on the controller with
+          the wheels for the host's Python, including their dependencies.
   when: not ansible_check_mode and __keyops_pip.rc | default(1) != 0
 
 - name: Report the installation that check mode has skipped

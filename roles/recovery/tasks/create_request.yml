@@ -21,8 +21,7 @@
     letters: true
     letters_dir: "{{ keyops_letters_dir | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  vars:
-    __keyops_reads_policy: true  # see recover.yml
+    _reads_policy: "{{ not __keyops_is_drill | default(false) }}"  # see recover.yml
   register: keyops_request
 
 - name: Show what to tell the agents

@@ -14,8 +14,9 @@
   when: not __keyops_has_request | bool
 
 - name: Fail unless there is exactly one, or none is needed
-  ansible.builtin.fail:
-    msg: "{{ __keyops_pending.open_request_problem }}"
+  keyops.lifecycle._fail:
+    failures:
+      - msg: "{{ __keyops_pending.open_request_problem }}"
   register: __keyops_choice
   when:
     - __keyops_pending.open_request_problem is not none

@@ -46,8 +46,9 @@
   when: __keyops_known.open_request_ids | length > 1 and __keyops_owner_failures | length > 0
 
 - name: Fail if an archived key cannot be restored
-  ansible.builtin.fail:
-    msg: "{{ __keyops_known.restore_problem }}"
+  keyops.lifecycle._fail:
+    failures:
+      - msg: "{{ __keyops_known.restore_problem }}"
   when: __keyops_known.restore_problem is not none
 
 - name: Warn of mistakes in the inventory

@@ -13,18 +13,19 @@
   register: __keyops_requested
   when: __keyops_has_request | bool and keyops_recover_keys | default('') == '' and keyops_recover_into | default('') == ''
 
-- name: Check that every key has a destination on this host
-  ansible.builtin.assert:
-    that: __keyops_without_destination | length == 0
-    fail_msg: >-
-      The recovery request has no destination for the key(s) {{ __keyops_without_destination | join(', ') }}, and keyops_keys of {{ inventory_hostname
-      }} lists no location that they were archived from. Give their locations in keyops_recover_keys, or one directory for all in
-      keyops_recover_into.
-    quiet: true
+- name: Fail if a key has no destination on this host
+  keyops.lifecycle._fail:
+    failures:
+      - msg: >-
+          The recovery request has no destination for the key(s) {{ __keyops_without_destination | join(', ') }}, and keyops_keys of
+          {{ inventory_hostname }} lists no location that they were archived from. Give their locations in keyops_recover_keys, or one
+          directory for all in keyops_recover_into.
   vars:
     __keyops_without_destination: >-
       {{ __keyops_requested.results | map(attribute='key_id') | difference(__keyops_destinations | map(attribute='key_id')) }}
-  when: __keyops_has_request | bool and keyops_recover_keys | default('') == '' and keyops_recover_into | default('') == ''
+  when:
+    - __keyops_has_request | bool and keyops_recover_keys | default('') == '' and keyops_recover_into | default('') == ''
+    - __keyops_without_destination | length > 0
 
 - name: Refuse to drop a passphrase because an item's path is mistyped
   keyops.lifecycle.lost_key_info:
@@ -54,9 +55,8 @@
         letters: true
         letters_dir: "{{ keyops_letters_dir | default(omit) }}"
         state_dir: "{{ keyops_state_dir | default(omit) }}"
-      vars:
         # The action reads keyops_policy itself. In the option policy, a policy file that is missing would fail the task.
-        __keyops_reads_policy: true
+        _reads_policy: "{{ not __keyops_is_drill | default(false) }}"
       register: __keyops_recovery
       when: __keyops_has_request | bool
   always:

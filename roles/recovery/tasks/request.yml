@@ -33,8 +33,9 @@
   when: __keyops_selected.results is defined
 
 - name: Fail unless the requested keys are lost
-  ansible.builtin.fail:
-    msg: "{{ __keyops_selected.request_problem }}"
+  keyops.lifecycle._fail:
+    failures:
+      - msg: "{{ __keyops_selected.request_problem }}"
   when: __keyops_selected.request_problem is not none
 
 - name: Ensure that the requester has a key and a certificate

@@ -213,8 +213,7 @@ def test_rotate_names_a_mistyped_option_and_passes_a_host_without_keys(fleet):
     fleet.add("typo")[0]["usgae"] = "signature"
     fleet.add("absent", keyops_keys=[{"key": f"{fleet.folder}/gone.key", "state": "absent"}])
     done = fleet.run("keyops.lifecycle.rotate")
-    tasks = done.text.partition("TASK [Record")[0]  # the rest repeats the failure
-    assert re.findall(r"^fatal: \[(\w+)\].*did you mean usage", tasks, re.MULTILINE) == ["typo"], done.text
+    assert re.findall(r"^fatal: \[(\w+)\].*did you mean usage", done.text, re.MULTILINE) == ["typo"], done.text
     assert "caused by" not in done.text and re.search(r"^absent .* failed=0", done.text, re.MULTILINE)
 
 
@@ -224,7 +223,7 @@ def test_mistakes_in_the_variables_are_named(fleet):
     fleet.add("kind", keyops_issuer="")
     fleet.add("passphrase", keyops_issuer=fleet.issuer(key_passphrase="another one"))
     done = fleet.run("keyops.lifecycle.provision")
-    failures = dict(re.findall(r"^fatal: \[(\w+)\]: (.*)", done.text.partition("TASK [Record")[0], re.MULTILINE))
+    failures = dict(re.findall(r"^fatal: \[(\w+)\]: (.*)", done.text, re.MULTILINE))
     assert all("keyops_keys: " in failures[name] for name in ("null", "dictionary", "text")), done.text
     assert "keyops_issuer: it must be a dictionary" in failures["kind"]
     assert '"error_class": "OptionError"' in failures["kind"] and "caused by" not in done.text

@@ -192,7 +192,7 @@ def test_a_rejected_certificate_is_rolled_back_and_a_client_is_served_throughout
         # it cannot check the signature of a response without a chain.
         fleet.shell("host1", "echo sha1 >/opt/ca/digest")
         for _run in range(2):
-            tasks = fleet.play(*rotation, code=2).partition("TASK [Record the failure]")[0]  # the rest repeats it
+            tasks = fleet.play(*rotation, code=2).partition("TASK [Summarize")[0]  # the rest repeats it
             printed = " ".join(tasks.split())
             failure = printed.rpartition("fatal: [host1]")[2]
             for key, service in ((KEY, "nginx"), (HAPROXY_KEY, "haproxy")):

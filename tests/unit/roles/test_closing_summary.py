@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The closing summary gives the cause of a failure that no registered result has, and the host stays failed."""
+"""The closing summary has the totals, the cause of each failure and the next step. A host fails once."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ import sys
 from pathlib import Path
 
 import pytest
-import yaml
+from plays.counted_fleet import CountedFleet
+from simulation.player.runs import Run
 
 CHECKOUT = Path(__file__).parents[3]
 
@@ -29,41 +30,68 @@ def run_playbook(folder: Path, playbook: str, hosts: dict) -> tuple[str, list[st
     return " ".join(summary.split()), re.findall(r"^(\w+) +: ok=.* failed=1", summary, re.MULTILINE)
 
 
-def test_every_summary_after_a_failure_has_its_cause() -> None:
-    blocks = yaml.safe_load((CHECKOUT / "playbooks/tasks/without_batches.yml").read_text())
-    for path in CHECKOUT.glob("playbooks/*.yml"):
-        text = path.read_text()
-        if "summary.yml" in text:
-            blocks += yaml.safe_load(text)[-1]["tasks"]
-    summarized = [block for block in blocks if "summary.yml" in str(block.get("always"))]
-    assert summarized and all("keep_failure.yml" in str(block.get("rescue")) for block in summarized)
+def summarize(fleet: CountedFleet, run: Run) -> list[str]:
+    """Run a playbook in process, and return the lines of its summary."""
+    output = fleet.measure(run).outcome.output
+    return json.loads(re.findall(r"keyops.lifecycle._finish_run (.*)", output)[-1])["msg"]
+
+
+@pytest.mark.system
+def test_the_summary_starts_with_totals_and_ends_with_the_next_step(tmp_path: Path) -> None:
+    fleet = CountedFleet(tmp_path / "fleet", 2)
+    assert summarize(fleet, Run("provision", limit="ca"))[0].startswith("1 host(s), 0 failed. 1 key(s) changed")
+    keys = [fleet.add_key(host, "mail", "key_agreement")["key"] for host in fleet.names]
+
+    predicted = summarize(fleet, Run("provision", check_mode=True))
+    assert predicted[0] == "3 host(s), 0 failed. 2 key(s) would be changed, 0 unfinished."
+    assert predicted[-1].endswith("without --check.")
+    assert len(summarize(fleet, Run("provision"))) == 3
+    assert summarize(fleet, Run("rotate")) == ["3 host(s), 0 failed. No key was changed."]
+
+    Path(keys[0]).unlink()
+    for variables in ({}, {"keyops_serial": 1}):
+        lines = summarize(fleet, Run("provision", variables))
+        assert lines[0] == "3 host(s), 1 failed. 0 key(s) changed, 1 unfinished."
+        assert lines[-1] == "Next: recover or replace the lost keys, as described above."
+
+
+@pytest.mark.system
+def test_an_error_of_all_hosts_is_explained_once(tmp_path: Path) -> None:
+    fleet = CountedFleet(tmp_path / "fleet", 2)
+    lines = summarize(fleet, Run("provision", {"keyops_strict": True, "keyops_polcy": "default"}))
+    assert lines[0].startswith("3 host(s), 3 failed.")
+    assert " ".join(lines).count("keyops_polcy") == lines.count("  Error class: InventoryMistake") == 1
+    assert sum("The same error as on" in line for line in lines) == 2
 
 
 @pytest.mark.full
-def test_prepare_names_a_failed_argument_check(tmp_path: Path) -> None:
+def test_prepare_counts_a_failed_argument_check(tmp_path: Path) -> None:
     summary, failed = run_playbook(tmp_path, "keyops.lifecycle.prepare", {"a": {"keyops_post_quantum": "maybe"}})
-    assert re.search("0 of 1 host.*a: FAILED.*keyops_post_quantum", summary) and failed == ["a"], summary
+    assert re.search(r"0 of 1 host.*a: FAILED \(see above\)", summary) and failed == ["a"], summary
 
 
 @pytest.mark.full
-def test_a_plain_failure_is_shown_unless_no_log_hides_it(tmp_path: Path) -> None:
+def test_every_failed_host_is_counted_and_no_log_hides_its_cause(tmp_path: Path) -> None:
     def fail(host: str, message: str) -> dict:
-        return {"ansible.builtin.fail": {"msg": message}, "when": f"inventory_hostname == '{host}'"}
+        return {"keyops.lifecycle._fail": {"failures": [{"msg": message}]}, "when": f"inventory_hostname == '{host}'"}
 
     block = {
         "block": [
             fail("a", "the cause"),
             {**fail("b", "a secret"), "no_log": True},
             {"block": [fail("c", "a secret")], "no_log": True},
+            {**fail("d", "excused"), "failed_when": False},
+            {**fail("d", "excused"), "ignore_errors": True},
+            {"ansible.builtin.fail": {}, "when": "inventory_hostname == 'd'"},
+            {"block": [fail("e", "excused")], "rescue": [{"ansible.builtin.debug": {}}]},
         ],
-        "rescue": [{"ansible.builtin.import_tasks": f"{CHECKOUT}/playbooks/tasks/keep_failure.yml"}],
-        "always": [{"ansible.builtin.import_tasks": f"{CHECKOUT}/playbooks/tasks/summary.yml"}],
+        "always": [{"name": "Summarize by key", "keyops.lifecycle._finish_run": {"steps": "rotate"}, "run_once": True}],
     }
-    play = {"hosts": "all", "gather_facts": False, "vars": {"__keyops_summarized": []}, "tasks": [block]}
-    (tmp_path / "play.json").write_text(json.dumps([play]))
-    summary, failed = run_playbook(tmp_path, "play.json", {name: {} for name in "abcd"})
-    assert re.search("a: FAILED.*the cause.*b: FAILED.*error above.*c: FAILED.*error above", summary), summary
-    assert "secret" not in summary and "d: FAILED" not in summary and failed == ["a", "b", "c"]
+    (tmp_path / "play.json").write_text(json.dumps([{"hosts": "all", "gather_facts": False, "tasks": [block]}]))
+    summary, failed = run_playbook(tmp_path, "play.json", {name: {} for name in "abcde"})
+    expected = "5 host.s., 4 failed.*a: FAILED.*the cause b: FAILED .see above. c: FAILED .see above. d: FAILED .see"
+    assert re.search(expected, summary), summary
+    assert not re.search("secret|excused|e: FAILED", summary) and failed == list("abcd")
 
 
 @pytest.mark.full
@@ -71,7 +99,7 @@ def test_a_plain_failure_is_shown_unless_no_log_hides_it(tmp_path: Path) -> None
     "playbook",
     ["archive", "deliver", "prepare", "provision", "recover", "recover_data", "request", "restore_host", "rotate"],
 )
-def test_the_failure_before_the_summary_has_the_class_of_its_cause(tmp_path: Path, playbook: str) -> None:
+def test_an_error_gives_one_failure_with_its_class_and_then_the_summary(tmp_path: Path, playbook: str) -> None:
     variables = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
@@ -92,6 +120,6 @@ def test_the_failure_before_the_summary_has_the_class_of_its_cause(tmp_path: Pat
     command += ["--check", "-e", json.dumps(variables)]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=300)
 
-    cause, last = map(json.loads, re.findall(r"^fatal: .*? => (.*)", done.stdout, re.MULTILINE))
-    assert "error_class" in cause, cause
-    assert (last["error_class"], last["msg"]) == (cause["error_class"], cause["msg"])
+    (failure,) = map(json.loads, re.findall(r"^fatal: .*? => (.*)", done.stdout, re.MULTILINE))
+    assert f"Error class: {failure['error_class']}" in done.stdout.partition("TASK [Summarize by key]")[2]
+    assert "rescued=0" in done.stdout and "rescued=1" not in done.stdout

@@ -20,16 +20,8 @@ WITHOUT_CLASS = {
     "playbooks/deposit.yml": 1,
     "playbooks/merge.yml": 1,
     "playbooks/prove.yml": 1,
-    "playbooks/restore_host.yml": 1,
     "playbooks/retire_host.yml": 1,
     "playbooks/status.yml": 1,
-    "roles/prepare/tasks/packages.yml": 2,
-    "roles/prepare/tasks/post_quantum.yml": 1,
-    "roles/prepare/tasks/secret_sharing_wheel.yml": 1,
-    "roles/prepare/tasks/wheels.yml": 1,
-    "roles/recovery/tasks/find_request.yml": 1,
-    "roles/recovery/tasks/main.yml": 1,
-    "roles/recovery/tasks/request.yml": 1,
 }
 
 

@@ -26,16 +26,16 @@ def checks(tasks: list[dict]) -> bool:
     """Whether these tasks begin with the refusal and warn behind their work, before what may fail."""
     if len(tasks) == 1 and "block" in tasks[0]:
         tasks = tasks[0]["block"]
+    tasks = [task for task in tasks if "keyops.lifecycle._check_wrapper" not in task]
     if tasks[0].get("ansible.builtin.import_tasks") == "tasks/sample_hosts.yml":
         tasks = yaml.safe_load((CHECKOUT / "playbooks/tasks/sample_hosts.yml").read_text()) + tasks[1:]
     last = [task for task in tasks if "ansible.builtin.fail" not in task and "keyops.lifecycle._fail" not in str(task)][
         -1
     ]
-    first = tasks[0].get(CHECK) or {}
+    first = tasks[0].get(CHECK) or tasks[0].get("keyops.lifecycle._sample_hosts") or {}
+    is_conditional = first.get("only_if_strict") or first.get("refuses_mistakes")
     # With run_once, a condition would ask the first host only.
-    refuses = (
-        (first.get("only_if_strict") and "when" not in tasks[0]) if "run_once" in tasks[0] else first.get("strict")
-    )
+    refuses = (is_conditional and "when" not in tasks[0]) if "run_once" in tasks[0] else first.get("strict")
     return refuses and CHECK in last and last[CHECK] is None
 
 

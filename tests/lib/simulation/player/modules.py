@@ -13,7 +13,7 @@ import json
 import os
 import sys
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from types import SimpleNamespace
 from unittest import mock
 
@@ -38,6 +38,7 @@ class Call:
 
     Attributes:
         play_variables: What the keyword ``hosts`` sees: the play's own variables and the extra ones.
+        keywords: The task as it is written.
     """
 
     site: Site
@@ -47,6 +48,7 @@ class Call:
     play_variables: dict
     check_mode: bool
     delegate_to: str | None
+    keywords: dict = field(default_factory=dict)
 
     @property
     def host(self) -> str:
@@ -87,6 +89,10 @@ def _run_action(call: Call) -> dict:
         get_play=lambda: play,
         get_variable_manager=lambda: SimpleNamespace(get_vars=lambda play: play.vars),
         ignore_unreachable=False,
+        ignore_errors=call.keywords.get("ignore_errors", False),
+        failed_when=[call.keywords["failed_when"]] if "failed_when" in call.keywords else [],
+        no_log=False,
+        run_once=call.keywords.get("run_once", False),
         _parent=play,
     )
     action = load_action(call.action.rpartition(".")[2])(task, _CONNECTION, None, _LOADER, _Templar(), None)

@@ -335,7 +335,7 @@ class _Player:
 
         check_mode = task.get("check_mode", self.run.check_mode)
         delegate_to = variables.evaluate(task.get("delegate_to"))
-        call = modules.Call(self.site, action, options, variables, self._play_variables, check_mode, delegate_to)
+        call = modules.Call(self.site, action, options, variables, self._play_variables, check_mode, delegate_to, task)
         result = {"changed": False, **modules.run(call)}
         self._output.append(f"{host} {action} {json.dumps(result)}")
         self._outcome.screen += json.dumps([result.get(name) for name in ("msg", "warnings", "displayed")])

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.inventory_check import Host, run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import inventory_mistakes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_mistakes import Host
 
 KEY = {"key": "/etc/keyops/mail.key", "usage": "key_transport"}
 ARCHIVE = {"keyops_vault": {"path": "/vault.db"}, "keyops_recovery_groups": [{"name": "office"}]}
@@ -23,8 +23,7 @@ def host(name: str = "mail1", **variables: Any) -> Host:
 
 
 def check(*hosts: Host, strict: bool = False, only_if_strict: bool = False) -> dict:
-    params = {"strict": strict, "only_if_strict": only_if_strict}
-    return run(ControllerTask(params, None, False, "localhost", "ops", print), hosts)
+    return inventory_mistakes.check(hosts, strict, only_if_strict)
 
 
 def problems(*hosts: Host) -> list[tuple[str, str, list[str]]]:

@@ -75,6 +75,9 @@ class Server:
 class Task:
     """As much of Ansible's task as the action uses."""
 
+    no_log = ignore_errors = run_once = False
+    failed_when = ()
+
     def __init__(self, **args: object) -> None:
         self.args, self.check_mode, self.async_val, self.delegate_to = args, False, 0, None
         self.action = "keyops.lifecycle.example"

@@ -26,6 +26,9 @@ SENTINEL = "no host reads this"
 class Task:
     """As much of Ansible's task as the action uses."""
 
+    no_log = ignore_errors = run_once = False
+    failed_when = ()
+
     def __init__(self, action: str, args: dict, check_mode: bool) -> None:
         self.args, self.check_mode, self.async_val, self.delegate_to, self.action = args, check_mode, 0, None, action
 

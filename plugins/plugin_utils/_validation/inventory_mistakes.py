@@ -22,19 +22,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inventory_check import Options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import stray_secrets, variable_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.wrapper_variables import VarsFile
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
 
-#: The playbook validate sets this variable on its task.
-VALIDATES = "__keyops_validates"
-_NEVER_VALIDATED = (
-    "all hosts: secrets, keyops_tokens, keyops_exports, the settings of single playbooks such as rotate and audit, "
-    "and the state of hosts, tokens, the vault and the CAs. Use provision --check where those are available"
-)
-_UNARCHIVED_ADVICE = (
+UNARCHIVED_ADVICE = (
     "If such a key is lost, so is all data encrypted to it. Set keyops_vault and keyops_recovery_groups for the host, "
     "or set archive: false on the key."
 )
@@ -86,14 +78,14 @@ class Mistake:
     hosts: list[str]
 
 
-def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
+def check(hosts: Sequence[Host], strict: bool = False, only_if_strict: bool = False) -> TaskResult:
     """Report mistakes in these hosts' inventory variables, such as mistyped names and keys that would not be archived.
 
     Raises:
-        InventoryMistake: There is a mistake, and the option ``strict`` is set or a host sets ``keyops_strict``.
+        InventoryMistake: There is a mistake, and ``strict`` is true or a host sets ``keyops_strict``.
     """
-    is_strict = task.params["strict"] or any(map(_is_strict, hosts))
-    if task.params["only_if_strict"] and not is_strict:
+    is_strict = strict or any(map(_is_strict, hosts))
+    if only_if_strict and not is_strict:
         return {"changed": False, "results": []}
 
     unknown, unarchived, unquoted = _find_mistakes(hosts)
@@ -112,37 +104,11 @@ def run(task: ControllerTask[Options], hosts: Sequence[Host]) -> TaskResult:
     return {"changed": False, "results": rows, "warnings": messages}
 
 
-def validate(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, variables: Mapping[str, Any]) -> TaskResult:
-    """Return the mistakes in all hosts' unevaluated variables, and what could not be checked without secrets."""
-    # Not at the top: every playbook loads this file, and only one needs the policy, the issuers and X.509 here.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import ca_checks, findings, host_checks
-
-    checks = host_checks.HostChecks(templar, variables)
-    checked = []
-    for name, written in hosts:
-        host = checks.check(name, written)
-        checked.append(host)
-        values = {**host.values, "keyops_keys": [item.written for item in host.declarations]}
-        messages = host.findings.mistakes if typed.is_true(values["keyops_strict"]) else host.findings.warnings
-        messages += map(variable_names.describe_unknown, variable_names.find_unknown(written, written))
-        for key in _find_unarchived(Host(name, values, values.get)):
-            messages.append(f"Not archived: {key}. {_UNARCHIVED_ADVICE}")
-    if not any(host.has_work for host in checked):
-        raise InventoryMistake(
-            "No host has keyops_keys, keyops_disks or keyops_people. Check their spelling, and the option -i."
-        )
-
-    cas = ca_checks.CaChecks(templar, checked, str(variables.get("playbook_dir", "")))
-    for host in checked:
-        cas.check(host)
-    unchecked = findings.format_lines({host.name: host.findings.unchecked for host in checked})
-    return {
-        "changed": False,
-        "results": [],
-        "mistakes": findings.format_lines({host.name: host.findings.mistakes for host in checked}),
-        "warnings": findings.format_lines({host.name: host.findings.warnings for host in checked}),
-        "unchecked": [*unchecked, _NEVER_VALIDATED],
-    }
+def list_closing_warnings(hosts: Sequence[Host]) -> list[str]:
+    """Return the warnings for the end of a playbook. With ``keyops_strict``, its first check has reported them all."""
+    if any(map(_is_strict, hosts)):
+        return []
+    return list(check(hosts)["warnings"])
 
 
 def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: bool = False) -> list[str]:
@@ -249,7 +215,7 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake],
     for host in hosts:
         for name in variable_names.find_unknown(host.variables, host.given):
             unknown.setdefault(name, []).append(host.name)
-        for key in _find_unarchived(host):
+        for key in find_unarchived(host):
             unarchived.setdefault(key, []).append(host.name)
         for text in _report_unquoted(host):
             unquoted.setdefault(text, []).append(host.name)
@@ -279,7 +245,7 @@ def _report_unquoted(host: Host) -> list[str]:
     return warnings
 
 
-def _find_unarchived(host: Host) -> Iterator[str]:
+def find_unarchived(host: Host) -> Iterator[str]:
     """Yield the path or URI of each key that a host should archive, but cannot for lack of configuration.
 
     That is the case if the host lacks ``keyops_vault`` (the archive's storage) or ``keyops_recovery_groups``.
@@ -298,7 +264,7 @@ def _report_unarchived(mistakes: list[Mistake]) -> str:
     keys = []
     for mistake in mistakes:
         keys += [f"{host}:{mistake.name}" for host in mistake.hosts]
-    return f"Not archived: {_join_first_names(keys)}. {_UNARCHIVED_ADVICE}"
+    return f"Not archived: {_join_first_names(keys)}. {UNARCHIVED_ADVICE}"
 
 
 def _join_first_names(names: list[str]) -> str:

@@ -1,0 +1,32 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of _check_sudo."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._check_sudo import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.modules._check_sudo import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, sudo_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+
+
+class ActionModule(LifecycleAction):
+    """Check a host's settings of sudo."""
+
+    argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
+    _requires_connection = False
+
+    @staticmethod
+    def process(task: ControllerTask[Options]) -> TaskResult:
+        """Return the warnings, or raise HostError."""
+        refusal = sudo_settings.explain_failure(task.params)
+        if refusal:
+            raise HostError(refusal)
+        warnings = sudo_settings.list_warnings(task.params["stdout"])
+        return {"changed": False, "warnings": [f"{task.host}: {text}" for text in warnings]}

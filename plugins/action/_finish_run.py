@@ -1,0 +1,58 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of _finish_run."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._finish_run import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.modules._finish_run import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import evaluate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import (
+    job_artifact,
+    job_result,
+    play_hosts,
+    summary,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import inventory_mistakes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_action import InventoryAction
+
+
+class ActionModule(InventoryAction):
+    """Report how a playbook has ended."""
+
+    argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
+
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        options = task.params
+        result: TaskResult = {"changed": False}
+        own_name = self._variables["inventory_hostname"]
+        active = self._variables["ansible_play_hosts"]
+        everyone = self._variables["ansible_play_hosts_all"]
+        # Under such a strategy, run_once is ignored. Each host then has its own summary, and the last does the rest.
+        runs_alone = self._lets_hosts_run_ahead()
+        is_last = not runs_alone or job_artifact.note_finished_host(own_name, active)
+        names = everyone if is_last and options["steps"] else [own_name]
+        hosts = play_hosts.read(self._variables, names, options["after_batches"])
+        own = next(host for host in hosts if host.name == own_name)
+
+        if is_last and options["warns_of_mistakes"]:
+            for warning in inventory_mistakes.list_closing_warnings(self._read_play_hosts()):
+                self._warn(warning)  # at once, so that the summary comes last
+        if options["steps"]:
+            result["msg"] = summary.format_summary([own] if runs_alone else hosts, options["steps"], task.check_mode)
+            self._show_report(result["msg"])
+        if is_last and options["result_of"]:
+            for_play = replace(own, has_failed=len(active) < len(everyone))
+            read_variable = partial(evaluate, self._templar, self._variables)
+            job = job_result.read(options["result_of"], hosts, for_play, read_variable)
+            result.update(job_artifact.finish(job, options["is_part"]))
+        return result

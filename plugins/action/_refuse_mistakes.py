@@ -1,0 +1,27 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of _refuse_mistakes."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._refuse_mistakes import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.modules._refuse_mistakes import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import batch_sizes, guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import inventory_mistakes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_action import InventoryAction
+
+
+class ActionModule(InventoryAction):
+    """Refuse mistakes before a play without batches."""
+
+    argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
+
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        hosts = self._read_play_hosts()
+        batch_sizes.require_unset({host.name: host.variables for host in hosts})
+        return inventory_mistakes.check(hosts, task.params["strict"], only_if_strict=True)

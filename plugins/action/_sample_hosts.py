@@ -1,0 +1,30 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of _sample_hosts."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._sample_hosts import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.modules._sample_hosts import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, host_samples
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import inventory_mistakes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_action import InventoryAction
+
+
+class ActionModule(InventoryAction):
+    """Select hosts that have every value of some variables."""
+
+    argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
+
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        may_be_strict = task.params["strict"] or len(self._variables["ansible_play_hosts_all"]) > 1
+        if task.params["refuses_mistakes"] and may_be_strict:
+            inventory_mistakes.check(self._read_play_hosts(), task.params["strict"], only_if_strict=True)
+        samples = host_samples.select((name, read_host_variables(name, self._variables)) for name in task.hosts)
+        return {"changed": False, "samples": samples}

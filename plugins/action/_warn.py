@@ -1,0 +1,27 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of _warn."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._warn import Options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.modules._warn import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+
+
+class ActionModule(LifecycleAction):
+    """Display a warning about a host."""
+
+    argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
+    _requires_connection = False
+
+    @staticmethod
+    def process(task: ControllerTask[Options]) -> TaskResult:
+        """Return the warning with the host's name, which Ansible does not show."""
+        return {"changed": False, "warnings": [f"{task.host}: {task.params['msg']}"]}

@@ -1,0 +1,60 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Check a host's settings of sudo."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _check_sudo
+short_description: "Private: Check a host's settings of sudo"
+version_added: 1.4.0
+description:
+  - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
+  - It fails if sudo has refused to start a module, and warns if sudo would log secrets.
+options:
+  stdout:
+    description: The output of C(sudo -l).
+    type: str
+    default: ""
+  module_stderr:
+    description: The error of the task that was to run that command.
+    type: str
+    default: ""
+extends_documentation_fragment:
+  - keyops.lifecycle.attributes.info
+  - keyops.lifecycle.attributes
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Check the settings of sudo
+  keyops.lifecycle._check_sudo:
+    stdout: "{{ listed.stdout }}"
+"""
+
+RETURN = r"""
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
+
+ARGUMENT_SPEC = {
+    "stdout": {"type": "str", "default": ""},
+    "module_stderr": {"type": "str", "default": ""},
+}
+
+
+def main() -> None:
+    """Fail with an explanation, since this module runs only through its action plugin."""
+    fail_as_controller_only(ARGUMENT_SPEC)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,49 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Warn of ignored variables next to the user's playbook."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _check_wrapper
+short_description: "Private: Warn of ignored variables next to the user's playbook"
+version_added: 1.4.0
+description:
+  - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
+  - It is for a playbook that does not start with C(_require_hosts), which does the same.
+options: {}
+extends_documentation_fragment:
+  - keyops.lifecycle.attributes.info
+  - keyops.lifecycle.attributes
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Warn of ignored variables
+  keyops.lifecycle._check_wrapper:
+  run_once: true
+"""
+
+RETURN = r"""
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
+
+ARGUMENT_SPEC: dict[str, object] = {}
+
+
+def main() -> None:
+    """Fail with an explanation, since this module runs only through its action plugin."""
+    fail_as_controller_only(ARGUMENT_SPEC)
+
+
+if __name__ == "__main__":
+    main()

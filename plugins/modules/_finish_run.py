@@ -1,0 +1,89 @@
+#!/usr/bin/python
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report how a playbook has ended."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: _finish_run
+short_description: "Private: Report how a playbook has ended"
+version_added: 1.4.0
+description:
+  - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
+  - It shows the summary, sets C(keyops_result), and warns of mistakes in the inventory. Run it once, in the section
+    C(always). It never fails a host.
+options:
+  steps:
+    description: The work to summarize. Without any, there is no summary.
+    type: list
+    elements: str
+    choices: [prepare, provision, archive, rotate, deliver, request, approve, recover, decrypt]
+    default: []
+  result_of:
+    description: The name of the playbook, if it sets C(keyops_result).
+    type: str
+  is_part:
+    description: Whether another playbook continues after this one, so that no result is published.
+    type: bool
+    default: false
+  after_batches:
+    description: Whether the hosts have run in batches, whose failures are deferred until after this task.
+    type: bool
+    default: false
+  warns_of_mistakes:
+    description: Whether to warn of mistakes in the inventory, because no role does.
+    type: bool
+    default: false
+extends_documentation_fragment:
+  - keyops.lifecycle.attributes.info
+  - keyops.lifecycle.attributes
+author:
+  - keyops.lifecycle maintainers (@keyops)
+"""
+
+EXAMPLES = r"""
+- name: Summarize by key
+  keyops.lifecycle._finish_run:
+    steps: [rotate]
+    result_of: rotate
+  run_once: true
+"""
+
+RETURN = r"""
+msg:
+  description: The lines of the summary.
+  returned: with O(steps)
+  type: list
+  elements: str
+error_class:
+  description: Class of the error, stable across releases.
+  returned: on failure
+  type: str
+"""
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
+
+ARGUMENT_SPEC = {
+    "steps": {
+        "type": "list",
+        "elements": "str",
+        "choices": ["prepare", "provision", "archive", "rotate", "deliver", "request", "approve", "recover", "decrypt"],
+        "default": [],
+    },
+    "result_of": {"type": "str"},
+    "is_part": {"type": "bool", "default": False},
+    "after_batches": {"type": "bool", "default": False},
+    "warns_of_mistakes": {"type": "bool", "default": False},
+}
+
+
+def main() -> None:
+    """Fail with an explanation, since this module runs only through its action plugin."""
+    fail_as_controller_only(ARGUMENT_SPEC)
+
+
+if __name__ == "__main__":
+    main()

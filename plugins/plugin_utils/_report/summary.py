@@ -1,0 +1,173 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Write the closing summary of a playbook: the totals, a line for each key that matters, and the next step.
+
+Only key references, key IDs, outcomes and errors are read, so no option and no secret can reach the summary.
+A host can choose these texts, so their control characters are escaped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, QuorumNotReached
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import failure_lines
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.key_outcomes import Outcome, read_outcomes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.play_hosts import Host
+
+_SHOWN = 10
+#: The steps in which a key can be listed although it has not changed.
+_STEPS_WITHOUT_CHANGE = {"request", "approve", "decrypt"}
+#: The next step if all failures have this class. The remedies in a message may be alternatives, so none is chosen.
+_AFTER_ERROR = {
+    KeyLost.__name__: "recover or replace the lost keys, as described above",
+    QuorumNotReached.__name__: "when enough agents have approved, run this playbook again",
+}
+_AFTER_ANY_ERROR = "correct the errors above, and run this playbook again"
+
+#: By host and key, what has happened. The key is empty for what concerns a whole host.
+Keys = Mapping[tuple[str, str], list[Outcome]]
+
+
+def format_summary(hosts: Sequence[Host], steps: Sequence[str], check_mode: bool) -> list[str]:
+    """Return the lines of the summary. An unchanged key has none."""
+    keys = read_keys(hosts, steps, check_mode, explain=True)
+    lines = [_format_totals(hosts, keys, steps, check_mode), *format_keys(keys, check_mode, explain=True)]
+    next_step = _find_next_step(hosts, keys, check_mode)
+    if next_step:
+        lines.append(escape_controls(f"Next: {next_step}."))
+    return lines
+
+
+def read_keys(hosts: Iterable[Host], steps: Sequence[str], check_mode: bool, explain: bool) -> Keys:
+    """Return what the steps have done. A failed host has an entry even if the cause is unknown."""
+    keys: dict[tuple[str, str], list[Outcome]] = {}
+    for host in hosts:
+        outcomes = read_outcomes(host.variables, steps, check_mode, explain, host.failure)
+        if host.has_failed and not any(outcome.error for outcome in outcomes):
+            outcomes.append(Outcome({}, "FAILED (see above)", undone=True))
+        for outcome in outcomes:
+            key = outcome.row.get("key") or outcome.row.get("key_id") or ""
+            keys.setdefault((host.name, key), []).append(outcome)
+    return keys
+
+
+def format_keys(keys: Keys, check_mode: bool, explain: bool) -> list[str]:
+    """Return a line for each of up to ten keys, those with problems first, and one that counts the rest."""
+    ordered = sorted(keys, key=lambda name: not any(outcome.undone for outcome in keys[name]))
+    shown = {name: keys[name] for name in ordered[:_SHOWN]}
+    if explain:
+        lines = _format_explained(shown, check_mode)
+    else:
+        lines = [_format_key_line(host, outcomes, check_mode) for (host, _key), outcomes in shown.items()]
+    if len(ordered) > _SHOWN:
+        lines.append(f"and {len(ordered) - _SHOWN} more")
+        lines += _format_services({name: keys[name] for name in ordered[_SHOWN:]})
+    return lines
+
+
+def describe_no_change(check_mode: bool) -> str:
+    """Return the sentence for a run that has nothing to list."""
+    return "No key would be changed." if check_mode else "No key was changed."
+
+
+def _format_totals(hosts: Sequence[Host], keys: Keys, steps: Sequence[str], check_mode: bool) -> str:
+    failed = sum(host.has_failed for host in hosts)
+    if "prepare" in steps:
+        return f"{len(hosts) - failed} of {len(hosts)} host(s) {'would be' if check_mode else 'are'} prepared."
+
+    of_hosts = f"{len(hosts)} host(s), {failed} failed."
+    if not keys:
+        return f"{of_hosts} {describe_no_change(check_mode)}"
+    verb = "processed" if _STEPS_WITHOUT_CHANGE.intersection(steps) else "changed"
+    if check_mode:
+        verb = f"would be {verb}"
+    return f"{of_hosts} {_count_keys(keys, undone=False)} key(s) {verb}, {_count_keys(keys, undone=True)} unfinished."
+
+
+def _count_keys(keys: Keys, undone: bool) -> int:
+    """Count the keys for which something was left undone, or else those for which something was done."""
+    count = 0
+    for (_host, key), outcomes in keys.items():
+        if key and any(outcome.undone == undone and not outcome.is_about_service for outcome in outcomes):
+            count += 1
+    return count
+
+
+def _find_next_step(hosts: Sequence[Host], keys: Keys, check_mode: bool) -> str | None:
+    """Return what the operator has to do now, if anything. The lines above it have the details."""
+    classes = {host.failure.error_class if host.failure else "" for host in hosts if host.has_failed}
+    if len(classes) == 1:
+        return _AFTER_ERROR.get(classes.pop(), _AFTER_ANY_ERROR)
+    if classes:
+        return _AFTER_ANY_ERROR
+
+    if _count_keys(keys, undone=True):
+        return "check the unfinished keys above"
+    if not _count_keys(keys, undone=False):
+        return None
+    if check_mode:
+        return "to make these changes, run this playbook without --check"
+    for outcomes in keys.values():
+        if outcomes[-1].text == "requested":
+            return "ask the agents to approve the request, as described above"
+    return None
+
+
+def _format_explained(keys: Keys, check_mode: bool) -> list[str]:
+    """Return the line of each host and key, followed by the messages that no other line of that host includes."""
+    errors = {}
+    for name, outcomes in keys.items():
+        errors[name] = [outcome.error for outcome in outcomes if outcome.error and outcome.error["message"]]
+
+    lines = []
+    first_hosts: dict[tuple[str, ...], str] = {}
+    for (host, key), own_errors in failure_lines.drop_repeated(errors).items():
+        outcomes = keys[host, key]
+        if own_errors:  # the explanation ends with the classes
+            outcomes = [_remove_class(outcome) for outcome in outcomes]
+        lines.append(_format_key_line(host, outcomes, check_mode))
+        explanation = failure_lines.format_errors(own_errors, key)
+        first_host = first_hosts.setdefault(tuple(explanation), host)
+        if explanation and first_host != host:
+            explanation = [escape_controls(f"  The same error as on {first_host}.")]
+        lines += explanation
+    return lines
+
+
+def _format_services(keys: Keys) -> Iterator[str]:
+    """Yield one line for each service of these hosts and keys that was not notified, and for each reason."""
+    hosts_by_text: dict[str, dict[str, None]] = {}
+    for (host, _key), outcomes in keys.items():
+        for outcome in outcomes:
+            if outcome.is_about_service:
+                hosts_by_text.setdefault(outcome.text, {})[host] = None
+    for text, hosts in hosts_by_text.items():
+        yield escape_controls(f"{', '.join(hosts)}: {text}")
+
+
+def _remove_class(outcome: Outcome) -> Outcome:
+    """Return an outcome whose text does not end with the class of its error."""
+    if outcome.error is None:
+        return outcome
+    return replace(outcome, text=outcome.text.removesuffix(f" ({outcome.error['class'] or 'see above'})"))
+
+
+def _format_key_line(host: str, outcomes: list[Outcome], check_mode: bool) -> str:
+    """Return the summary line of one key: its host, location and short ID, and everything that happened to it."""
+    key_id = None
+    texts = []
+    for outcome in outcomes:
+        if key_id is None and outcome.row.get("key_id"):
+            key_id = outcome.row["key_id"][:16]
+        text = outcome.text
+        if check_mode and not (outcome.undone or outcome.is_about_service):
+            text = f"would be {text}"
+        if text not in texts:
+            texts.append(text)
+    names = [name for name in (host, outcomes[0].row.get("key"), key_id) if name]
+    return escape_controls(f"{' '.join(names)}: {', '.join(texts)}")

@@ -1,0 +1,55 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Check the variables of all hosts without contacting a host or the vault, and without evaluating a secret."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import ca_checks, findings, host_checks
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_mistakes import (
+    UNARCHIVED_ADVICE,
+    Host,
+    find_unarchived,
+)
+
+_NEVER_VALIDATED = (
+    "all hosts: secrets, keyops_tokens, keyops_exports, the settings of single playbooks such as rotate and audit, "
+    "and the state of hosts, tokens, the vault and the CAs. Use provision --check where those are available"
+)
+
+
+def run(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, variables: Mapping[str, Any]) -> TaskResult:
+    """Return the mistakes in all hosts' unevaluated variables, and what could not be checked without secrets."""
+    checks = host_checks.HostChecks(templar, variables)
+    checked = []
+    for name, written in hosts:
+        host = checks.check(name, written)
+        checked.append(host)
+        values = {**host.values, "keyops_keys": [item.written for item in host.declarations]}
+        messages = host.findings.mistakes if typed.is_true(values["keyops_strict"]) else host.findings.warnings
+        messages += map(variable_names.describe_unknown, variable_names.find_unknown(written, written))
+        for key in find_unarchived(Host(name, values, values.get)):
+            messages.append(f"Not archived: {key}. {UNARCHIVED_ADVICE}")
+    if not any(host.has_work for host in checked):
+        raise InventoryMistake(
+            "No host has keyops_keys, keyops_disks or keyops_people. Check their spelling, and the option -i."
+        )
+
+    cas = ca_checks.CaChecks(templar, checked, str(variables.get("playbook_dir", "")))
+    for host in checked:
+        cas.check(host)
+    unchecked = findings.format_lines({host.name: host.findings.unchecked for host in checked})
+    return {
+        "changed": False,
+        "mistakes": findings.format_lines({host.name: host.findings.mistakes for host in checked}),
+        "warnings": findings.format_lines({host.name: host.findings.warnings for host in checked}),
+        "unchecked": [*unchecked, _NEVER_VALIDATED],
+    }
