@@ -118,6 +118,10 @@ class StoreKind:
         """Return the location at which a replaced key is kept."""
         return self.with_name(text, build_predecessor_name(self.get_name(text), key_id))
 
+    def is_named_after(self, text: str, key_id: str) -> bool:
+        """Return whether a location has the form that ``locate_predecessor`` returns for this key."""
+        return self.get_name(text).endswith(build_predecessor_name("", key_id))
+
     def describe_key(self) -> str:
         """Return the words for any key of this kind, for a message that must not quote its location."""
         return f"a key in a {self.name} store"
@@ -165,6 +169,9 @@ class _AgeIdentities(_Files):
 
     def locate_predecessor(self, text: str, key_id: str, rotation_dir: str | None) -> str:
         return age_locations.locate(self.normalize(text), key_id)
+
+    def is_named_after(self, text: str, key_id: str) -> bool:
+        return text == age_locations.locate(text, key_id)
 
 
 class _Tokens(StoreKind):
@@ -336,12 +343,30 @@ class KeyLocation:
         """Whether the location is named like a successor's."""
         return self.kind.get_name(self.text).endswith(SUCCESSOR_SUFFIX)
 
+    def is_named_after(self, key_id: str) -> bool:
+        """Return whether the key with this ID would be kept here once it is replaced."""
+        return self.kind.is_named_after(self.text, key_id)
+
+    def is_predecessor(self, key_id: str) -> bool:
+        """Return whether the location alone shows that this key is replaced. An age identity's never changes."""
+        return self.is_named_after(key_id) and not self.capabilities.holds_key_history
+
+    @property
+    def may_have_other_users(self) -> bool:
+        """Whether other hosts may use the very key that is here. Nobody uses a successor until it is activated."""
+        return self.capabilities.can_be_shared_by_hosts and not self.is_successor
+
     @property
     def without_rotation_suffix(self) -> str:
         """The location without the suffix of a successor or predecessor, if it has one."""
         name = self.kind.get_name(self.text)
         base_name = remove_rotation_suffix(name)
         return self.text if base_name == name else self.kind.with_name(self.text, base_name)
+
+    @property
+    def identity_in_use(self) -> str:
+        """The identity of the key in use that the location belongs to, as itself, its successor or a predecessor."""
+        return KeyLocation.parse(self.without_rotation_suffix).identity
 
     @property
     def with_lower_case_scheme(self) -> str:
@@ -375,3 +400,8 @@ class KeyLocation:
 def normalize(text: str) -> str:
     """Return the normal form of a location."""
     return KeyLocation.parse(text).normal_form
+
+
+def can_be_shared(text: str) -> bool:
+    """Return whether a location is in a store that several hosts can use, such as a token."""
+    return KeyLocation.parse(text).capabilities.can_be_shared_by_hosts

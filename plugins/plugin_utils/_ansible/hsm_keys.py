@@ -37,8 +37,3 @@ def read_item(item: object) -> SharedKey | None:
 def read_items(items: Iterable[object]) -> set[SharedKey]:
     """Return the shared keys that these items name, whatever their ``state``."""
     return {key for key in map(read_item, items) if key}
-
-
-def identify_key_in_use(location: str) -> str:
-    """Return the identity of the key in use that a location belongs to, as itself, its successor or a predecessor."""
-    return KeyLocation.parse(KeyLocation.parse(location).without_rotation_suffix).identity

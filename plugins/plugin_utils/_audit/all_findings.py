@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private
     FIPS_BYPASSED,
     PREDECESSOR,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     agent_findings,
     archive_findings,
@@ -57,7 +58,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedCertificate,
     ObservedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 
 
@@ -261,9 +261,8 @@ def _find_banned_or_replaced_keys(all_keys: Sequence[ObservedKey], vault: Observ
         elif (
             key.declared
             and key.kept_as != PREDECESSOR
-            and vault.replacements
-            and not key_notes.is_kept_for_decryption(key.location, key_id)
-            and key_notes.build_replacement_path(key_id, key.host) in vault.replacements
+            and vault.replacements.includes(key.host, key_id)
+            and not KeyLocation.parse(key.path).is_named_after(key_id)
         ):
             yield Finding(KEY_RETURNED, key.host, key.location, key_id, "an earlier rotation on this host replaced it")
 

@@ -12,13 +12,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, can_be_shared
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, token_users
 
 #: By host and identity of a token, the name of the shared HSM that it is.
 SharedTokens = Mapping[tuple[str, str], str]
@@ -67,7 +66,7 @@ def are_deliberate(
 def _is_declared(copy: ObservedKey) -> bool:
     """Return whether an item asks for this key, or has it as its successor or predecessor."""
     # Every host of a shared token sees a predecessor, but only the one that has replaced it has a record.
-    if token_users.can_be_shared(copy.path) and key_notes.is_kept_for_decryption(copy.path, str(copy.key_id)):
+    if can_be_shared(copy.path) and KeyLocation.parse(copy.path).is_predecessor(str(copy.key_id)):
         return not copy.declared.is_absent
     return bool(copy.declared) and not copy.declared.is_absent and copy.kept_as != protocol.EXPORT
 

@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_ki
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.replaced_keys import ReplacedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.deliveries import Deliveries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -101,7 +102,7 @@ class ObservedVault:
         revoked: The declared keys' certificates that count as revoked, each with the cause.
         rolled_back: The host and key reference of each key whose last change was rolled back.
         skipped: The host and location of each key that rotations skip, because its owner has left.
-        replacements: The vault paths of the notes that record which keys a rotation replaced (key_notes.py).
+        replacements: The keys that rotations have replaced on each host.
         disk_keys_in_use: The IDs of the disk keys that a volume depends on.
         open_steps: What incidents still lack; None if that was not read.
         delivered: The people and the delivered certificates; None if they were not read.
@@ -127,7 +128,7 @@ class ObservedVault:
     revoked: Mapping[Leaf, RevocationCause] = field(default_factory=dict)
     rolled_back: frozenset[tuple[str, str]] = frozenset()
     skipped: frozenset[tuple[str, str]] = frozenset()
-    replacements: frozenset[str] = frozenset()
+    replacements: ReplacedKeys = field(default_factory=ReplacedKeys)
     disk_keys_in_use: frozenset[str] = frozenset()
     open_steps: tuple[OpenStep, ...] | None = None
     delivered: Deliveries | None = None

@@ -11,29 +11,27 @@ stored at any other path is not kept. Kept certificates remain evidence of a key
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import PREDECESSOR, SUCCESSOR
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
     ObservedCertificate,
     ObservedKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 
 
 def find_unkept_path(certificate: ObservedCertificate, vault: ObservedVault | None) -> str | None:
     """Return the first path of a certificate or CSR at which this collection does not keep it, or None."""
-    suffix = f".{certificate.key_id[:16]}"
     for path in (certificate.source, *certificate.other_paths):
         if path in certificate.kept_paths:
             continue
-        if not path.endswith(suffix) or not _was_replaced(certificate.key_id, certificate.host, vault):
+        has_name = KeyLocation.parse(path).is_predecessor(certificate.key_id)
+        if not has_name or not _was_replaced(certificate.key_id, certificate.host, vault):
             return path
     return None
 
 
 def is_kept(certificate: ObservedCertificate, vault: ObservedVault | None) -> bool:
     """Return whether a certificate or CSR is stored only where this collection keeps it on purpose."""
-    if not certificate.kept_paths and certificate.key_id[:16] not in certificate.source:
-        return False  # This is the usual case, and is checked several times for each key.
     return find_unkept_path(certificate, vault) is None
 
 
@@ -41,7 +39,7 @@ def is_predecessor(key: ObservedKey, vault: ObservedVault | None) -> bool:
     """Return whether a rotation on the key's host has replaced it, and keeps it at this location."""
     if key.kept_as == PREDECESSOR:
         return True
-    if key.declared or not key.key_id or not key_notes.is_kept_for_decryption(key.location, key.key_id):
+    if key.declared or not key.key_id or not KeyLocation.parse(key.path).is_named_after(key.key_id):
         return False
     return _was_replaced(key.key_id, key.host, vault)
 
@@ -52,4 +50,4 @@ def is_in_use(key: ObservedKey) -> bool:
 
 
 def _was_replaced(key_id: str, host: str, vault: ObservedVault | None) -> bool:
-    return vault is not None and key_notes.build_replacement_path(key_id, host) in vault.replacements
+    return vault is not None and vault.replacements.includes(host, key_id)

@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences, holdings, location_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Cause, Difference, Presence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.replaced_keys import ReplacedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_differences, key_sightings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -135,7 +135,7 @@ def add_differences(
 
 
 def _find_moved_keys(
-    vault: Vault, found: Sequence[Difference], hosts: Sequence[HostSurvey], replacements: Collection[str]
+    vault: Vault, found: Sequence[Difference], hosts: Sequence[HostSurvey], replacements: ReplacedKeys
 ) -> dict[Difference, str]:
     """Return, for missing keys, another host that declares and has the key, or the key to which it has rotated."""
     missing = [difference for difference in found if difference.cause is Cause.MISSING]
@@ -146,7 +146,7 @@ def _find_moved_keys(
         key_ids = {key.key_id for key in host.keys if kept_files.is_in_use(key) and not key.declared.is_absent}
         for difference in missing:
             key_id = difference.key_id
-            if key_id not in key_ids and key_notes.build_replacement_path(key_id, host.name) in replacements:
+            if key_id not in key_ids and replacements.includes(host.name, key_id):
                 key_id = holdings.follow_rotations(vault, host.name, key_id)
             if key_id in key_ids and host.name != difference.host:
                 moved_keys.setdefault(difference, host.name)

@@ -29,10 +29,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     current_revisions,
     freeze_standing,
     records,
+    replaced_keys,
     signing_register,
     standing,
     stored_shares,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.replaced_keys import ReplacedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import LogReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
@@ -96,7 +98,7 @@ def read_vault(
     except VaultForbidden:  # both need the same right
         findings.append(_build_forbidden_finding(paths.BANS))
         banned = departed = frozenset()
-    replacement_paths = _list_paths_if_allowed(vault, paths.REPLACED_KEYS, findings)
+    replacements = _read_replacements_if_allowed(vault, findings)
     findings += log_findings
     unlayered = _find_keys_without_post_quantum_layer(vault, revisions_by_key)
 
@@ -115,7 +117,7 @@ def read_vault(
         unlayered=unlayered,
         banned=banned,
         departed=departed,
-        replacements=replacement_paths,
+        replacements=replacements,
     )
 
 
@@ -133,13 +135,13 @@ def _collect_referenced_paths(keys: Iterable[ArchivedKey]) -> set[str]:
     return referenced
 
 
-def _list_paths_if_allowed(vault: Vault, prefix: str, findings: list[Finding]) -> frozenset[str]:
-    """Return the vault paths below a prefix. If listing is forbidden, append a finding and return no paths."""
+def _read_replacements_if_allowed(vault: Vault, findings: list[Finding]) -> ReplacedKeys:
+    """Return the keys that rotations have replaced. If listing them is forbidden, append a finding and return none."""
     try:
-        return frozenset(paging.walk_paths(vault, prefix))
+        return replaced_keys.read_all(vault)
     except VaultForbidden:
-        findings.append(_build_forbidden_finding(prefix))
-        return frozenset()
+        findings.append(_build_forbidden_finding(paths.REPLACED_KEYS))
+        return ReplacedKeys()
 
 
 def _build_forbidden_finding(prefix: str) -> Finding:

@@ -167,7 +167,7 @@ def _list_evidence(old: Mapping[str, Any], item: Mapping[str, Any]) -> list[str]
         "rotation_dir": item.get("rotation_dir"),
     }
     key_id = old.get("key_id") or ""
-    if key_id and key_id[:16] in old["key"]:
+    if key_id and KeyLocation.parse(old["key"]).is_named_after(key_id):
         return rotation_files.list_old_public_files(files, key_id)
     public = switch_files.list_public_file_options(files)
     if KeyLocation.parse(old["key"]).is_successor:

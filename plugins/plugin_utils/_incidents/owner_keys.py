@@ -22,7 +22,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     holdings,
     key_movements,
@@ -182,7 +182,7 @@ def _select_unlisted(proofs: Collection[Ownership], hosts: Set[str]) -> set[tupl
 def _identify(statement: Ownership) -> tuple[str, str]:
     """Return a statement's key ID, and the identity of its item's location."""
     location = statement.location.removesuffix(owner_notes.SUCCESSOR_SUFFIX)
-    return statement.key_id, hsm_keys.identify_key_in_use(location)
+    return statement.key_id, KeyLocation.parse(location).identity_in_use
 
 
 @dataclass

@@ -61,7 +61,8 @@ class KeyToRemove:
 
     def is_kept_predecessor(self, kept: Collection[str]) -> bool:
         """Return whether this is an old key of one of these items, and its loss is not accepted."""
-        is_predecessor = self.key.key_id is not None and self.key.key_id[:16] in self.key.path
+        key_id = self.key.key_id
+        is_predecessor = key_id is not None and KeyLocation.parse(self.key.path).is_named_after(key_id)
         return is_predecessor and self.declared.path in kept and not self.is_waived
 
     def may_be_another_hosts(self, shared: Collection[str], host_key_ids: Collection[str]) -> bool:

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, proven_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
@@ -34,11 +34,11 @@ def find(
     evidence = KeyEvidence(vault, claimed, survey.archives)
     users = holders.find_token_users(evidence, inventory_hosts)
 
-    proofs = [proof for proof in evidence.proofs if hsm_keys.identify_key_in_use(proof.location) in declared]  # 1
+    proofs = [proof for proof in evidence.proofs if KeyLocation.parse(proof.location).identity_in_use in declared]  # 1
     journals = evidence.read_journals({proof.host for proof in proofs})
     found = {}
     for proof in proofs:
-        shared_key = declared[hsm_keys.identify_key_in_use(proof.location)]
+        shared_key = declared[KeyLocation.parse(proof.location).identity_in_use]
         owners = users[proof.key_id] if journals[proof.host].has_given_up(shared_key.identity) else {proof.host}
         if all(shared_key in read_shared_keys(owner) for owner in owners):  # 2
             found[proof.key_id] = shared_key

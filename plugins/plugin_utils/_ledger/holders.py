@@ -22,9 +22,9 @@ from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, can_be_shared
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import shared_key_hosts, token_users
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import shared_key_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import (
     Replacement,
 )
@@ -161,7 +161,7 @@ def _list_token_keys(host: HostEvidence, token: TokenEvidence) -> set[str]:
 
 def _select_unrecorded(keys: Collection[tuple[str, str]], journal: TokenKeys) -> set[str]:
     """Return the key IDs from those pairs of location and ID that are on a token, and not in a host's journal."""
-    on_tokens = [location for location, _key_id in keys if token_users.is_tracked(location)]
+    on_tokens = [location for location, _key_id in keys if KeyLocation.parse(location).may_have_other_users]
     unrecorded = set(on_tokens).difference(spellings.match(on_tokens, journal.current))
     return {key_id for location, key_id in keys if location in unrecorded}
 
@@ -192,7 +192,7 @@ def find_holders(
         names = on_token.union(certified[key_id], locations[key_id])
         found[key_id] = {}
         for name in names:
-            files = [path for path in locations[key_id].get(name, ()) if not token_users.can_be_shared(path)]
+            files = [path for path in locations[key_id].get(name, ()) if not can_be_shared(path)]
             is_unlocated = name in unlocated[key_id] and key_id not in erased[name]
             found[key_id][name] = Holding(frozenset(files), name in on_token, is_unlocated)
     return found
@@ -233,7 +233,7 @@ def _list_registered_files(evidence: KeyEvidence, hosts: Mapping[str, HostEviden
     proofs = []
     for proof in evidence.register_proofs:
         host = hosts.get(proof.host)
-        if host is None or token_users.can_be_shared(proof.location):
+        if host is None or can_be_shared(proof.location):
             continue
         # No later note withdraws an entry of the register, so it does not count after a rebuild or a rotation.
         is_outdated = host.state.is_rebuilt and evidence.registered_at[proof.key_id] < host.state.created
@@ -279,7 +279,8 @@ def find_sharers(evidence: KeyEvidence, host: str, inventory_hosts: Collection[s
 
 def _list_current_keys(host: HostEvidence) -> set[str]:
     """Return the archived keys that a host has, other than predecessors."""
-    current = {key_id for location, key_id in host.expected.items() if not _is_predecessor(location, key_id)}
+    expected = host.expected.items()
+    current = {key_id for location, key_id in expected if not KeyLocation.parse(location).is_predecessor(key_id)}
     for rotation in _list_rotations_since_rebuild(host):
         if age_locations.locate(location_notes.normalize(rotation.location), rotation.key_id) in host.expected:
             current.discard(rotation.key_id)  # an age identity keeps its location when it is replaced
@@ -288,7 +289,7 @@ def _list_current_keys(host: HostEvidence) -> set[str]:
 
 def _list_replaced_keys(host: HostEvidence) -> set[str]:
     """Return the keys that a rotation has replaced on a host, whether or not it still keeps them."""
-    kept = {key_id for location, key_id in host.expected.items() if _is_predecessor(location, key_id)}
+    kept = {key_id for location, key_id in host.expected.items() if KeyLocation.parse(location).is_predecessor(key_id)}
     return kept.union(rotation.key_id for rotation in _list_rotations_since_rebuild(host))
 
 
@@ -296,11 +297,6 @@ def _list_rotations_since_rebuild(host: HostEvidence) -> list[Replacement]:
     if not host.state.is_rebuilt:
         return list(host.replacements.values())
     return [rotation for rotation in host.replacements.values() if rotation.created > host.state.created]
-
-
-def _is_predecessor(location: str, key_id: str) -> bool:
-    """Return whether a location has the name that a rotation gives to an old key."""
-    return f".{key_id[:16]}" in location
 
 
 def _group_by_key(evidence: KeyEvidence, key_ids_by_host: Mapping[str, set[str]]) -> dict[str, frozenset[str]]:

@@ -22,6 +22,7 @@ from itertools import chain
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import can_be_shared
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     key_movements,
     location_notes,
@@ -212,7 +213,7 @@ class KeyEvidence:
 
     @cached_property
     def _token_proofs(self) -> tuple[Proof, ...]:
-        return tuple(proof for proof in self.register_proofs if token_users.can_be_shared(proof.location))
+        return tuple(proof for proof in self.register_proofs if can_be_shared(proof.location))
 
     def _combine(
         self, states: Mapping[str, HostState], expected: Mapping[str, Mapping[str, str]]

@@ -57,7 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_k
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import (
     KeyJob,
@@ -279,7 +279,7 @@ def _list_shared_locations(host: ManagedHost, rows: Iterable[protocol.FactsRow])
     if not locations:
         return []
     identities = {key.identity for key in host.read_shared_keys(host.name)}
-    return [location for location in locations if hsm_keys.identify_key_in_use(location) in identities]
+    return [location for location in locations if KeyLocation.parse(location).identity_in_use in identities]
 
 
 def _register_other_keys(job: Archiving, reported: Iterable[protocol.SigningKeyFacts]) -> list[str]:

@@ -14,10 +14,10 @@ from collections.abc import Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 
 
@@ -28,7 +28,9 @@ def list_warnings(host: ManagedHost, keys: Mapping[str, str], recorded_ids: Iter
         keys: The IDs of the keys that the run has found, by location.
         recorded_ids: The keys that the vault had under the host's present name before this run.
     """
-    on_tokens = {key_id: location for location, key_id in keys.items() if token_users.is_tracked(location)}
+    on_tokens = {
+        key_id: location for location, key_id in keys.items() if KeyLocation.parse(location).may_have_other_users
+    }
     new_ids = sorted(on_tokens.keys() - set(recorded_ids))
     if host.vault is None or not new_ids:
         return []

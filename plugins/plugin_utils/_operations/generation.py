@@ -60,7 +60,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     layered_archives,
     lost_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import replaced_keys, signing_register, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     key_notes,
     observed_keys,
@@ -198,7 +198,7 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
                 is_archived = found.former_id in expected.on_host.values()
                 freed[found.location.text] = found.former_id if is_archived else ""
         given_up = [item["key"] for item in job.items if item["shared_hsm"] and held.get(item["key"]) == ""]
-        freed.update(dict.fromkeys(token_users.select_successors(given_up, expected.on_host), ""))
+        freed.update(dict.fromkeys(_select_successors(given_up, expected.on_host), ""))
         warnings = lost_keys.record_locations(host.vault, host.name, freed, expected)
         removed = [row["key"] for row in reply.results if row["state"] == "absent"]
         warnings += observed_keys.forget(host.vault, host.name, removed, declared)
@@ -306,7 +306,11 @@ def _check_bans_and_replacements(host: ManagedHost, reply: _Reply) -> list[str]:
             raise
     created = {row["key"] for row in reply.results if row["action"] == "created"}
     found = {key: key_id for key, key_id in key_ids.items() if key not in created}
-    return key_notes.warn_of_reappeared_keys(host.vault, host.name, found)
+    return [
+        f"{location}: this key was replaced by a rotation and has reappeared, probably from a backup. Replace it "
+        f"again with the playbook rotate and -e keyops_rotate_key_ids={key_id}"
+        for key_id, location in replaced_keys.find_reappeared(host.vault, host.name, found).items()
+    ]
 
 
 def _refuse_unarchivable(job: Generation, expected: lost_keys.ExpectedKeys) -> None:
@@ -543,6 +547,19 @@ def _frees_location(row: protocol.Row) -> bool:
     An archived key that was there before must then no longer be reported as lost.
     """
     return row["action"] in ("created", "replaced") or row["state"] == "absent"
+
+
+def _select_successors(keys: Iterable[str], locations: Iterable[str]) -> list[str]:
+    """Return the locations of these keys' successors. A host that gives up a shared key gives up its successor too."""
+    identities = {KeyLocation.parse(key).identity for key in keys}
+    if not identities:
+        return []
+    successors = [location for location in map(KeyLocation.parse, locations) if location.is_successor]
+    return [
+        successor.text
+        for successor in successors
+        if KeyLocation.parse(successor.without_rotation_suffix).identity in identities
+    ]
 
 
 def _check_signing_keys(job: Generation, reply: _Reply) -> None:

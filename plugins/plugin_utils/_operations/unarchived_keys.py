@@ -14,10 +14,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem, Row
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    token_users,
-)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _CA_USAGE = "certificate_signing"
@@ -29,7 +27,9 @@ def find_former(vault: Vault | None, host: str, items: Sequence[KeyItem], others
     Args:
         others: The host's other declared locations.
     """
-    wanted = [item for item in items if item["state"] == "present" and token_users.is_tracked(item["key"])]
+    wanted = [
+        item for item in items if item["state"] == "present" and KeyLocation.parse(item["key"]).may_have_other_users
+    ]
     if vault is None or not wanted:
         return {}
 
@@ -41,7 +41,7 @@ def find_former(vault: Vault | None, host: str, items: Sequence[KeyItem], others
 def find_former_ca_files(vault: Vault | None, host: str, items: Sequence[KeyItem]) -> dict[str, str]:
     """Return, by path, the ID of the key that the host last had for each CA in a file. It may lack the certificate."""
     ca_items = [item for item in items if item["certificate_authority"] and item["state"] == "present"]
-    paths = [item["key"] for item in ca_items if not token_users.is_tracked(item["key"])]
+    paths = [item["key"] for item in ca_items if not KeyLocation.parse(item["key"]).may_have_other_users]
     if vault is None or not paths:
         return {}
     return holdings.find_last_ca_files(vault, host, paths)

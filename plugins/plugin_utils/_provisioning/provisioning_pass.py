@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing, RecoveryGroupOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, can_be_shared
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Failure, Outcome
@@ -45,7 +45,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import destroyed_archives, location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import (
     archiving,
     certification,
@@ -364,7 +363,7 @@ class ProvisioningPass:
     def _place(self, items: Iterable[Mapping[str, Any]]) -> Placement:
         """Return the placement for an operation on these items, which names the pass's other keys on tokens."""
         selected = {item["key"] for item in items}
-        shareable = filter(token_users.can_be_shared, self._locations)
+        shareable = [key for key in self._locations if can_be_shared(key)]
         return replace(self._placement, other_locations=[key for key in shareable if key not in selected])
 
     def _list_sealed_keys(self) -> dict[str, str]:

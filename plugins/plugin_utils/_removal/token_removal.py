@@ -30,10 +30,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, run_logins
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -179,14 +178,14 @@ def find_obstacles(
 
 
 def _is_guarded(location: str, declarations: Declarations | None) -> bool:
-    if token_users.is_tracked(location):
+    if KeyLocation.parse(location).may_have_other_users:
         return True
     return bool(declarations and declarations.covers_successors and declarations.select_own(location))
 
 
 def _list_identities(location: str) -> set[str]:
     """Return the identities under which an item declares a location: its own, and that of its key in use."""
-    return {KeyLocation.parse(location).identity, hsm_keys.identify_key_in_use(location)}
+    return {KeyLocation.parse(location).identity, KeyLocation.parse(location).identity_in_use}
 
 
 def _find_declaring(

@@ -12,7 +12,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import sp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import displaced_keys, lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import token_users
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import former_names, hsm_sharers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
@@ -64,7 +63,7 @@ def _read_recorded(state: RotationState, locations: Collection[str]) -> dict[str
     declared = state.items.locations
     archived = lost_keys.find_expected_keys(host.vault, host.name, locations, state.expected, declared).in_task
     recorded = {}
-    if any(token_users.is_tracked(location) and location not in archived for location in locations):
+    if any(KeyLocation.parse(location).may_have_other_users and location not in archived for location in locations):
         journal = holdings.find_token_keys(host.vault, host.name).current
         recorded = {location: journal[stored] for location, stored in spellings.match(declared, journal).items()}
     return {**recorded, **archived}

@@ -30,10 +30,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     InstalledCertificate,
     KeyOptions,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificate_standing,
+    replaced_keys,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     ca_copies,
-    key_notes,
     observed_cas,
     observed_keys,
 )
@@ -107,18 +110,18 @@ class _NotedStates:
 
     def __init__(self, vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> None:
         certificates = []
-        replacement_paths = []
+        host_keys = []
         for host, keys in keys_by_host.items():
             own = [observed.certificate for observed in keys.values() if observed.certificate]
             certificates += own
-            replacement_paths += [key_notes.build_replacement_path(item.key_id, host) for item in own]
+            host_keys += [(host, certificate.key_id) for certificate in own]
 
         key_ids = {certificate.key_id for certificate in certificates}
         self.out_of_service = standing.find_out_of_service(vault, keys_by_host)
         self._departed = standing.find_departed_keys(vault, key_ids)
         self._banned = standing.find_banned(vault, key_ids)
         self._revoked = certificate_standing.find_revoked(vault, certificates)
-        self._replacement_paths = vault.exists(replacement_paths)
+        self._replaced = replaced_keys.read(vault, host_keys)
 
     def find_state(self, host: str, observed: ObservedKey) -> str | None:
         """Return the state of a certificate whose dates do not matter; None if they do."""
@@ -133,7 +136,7 @@ class _NotedStates:
             return "banned"
         if certificate in self._revoked:
             return "revoked"
-        if key_notes.build_replacement_path(certificate.key_id, host) in self._replacement_paths:
+        if self._replaced.includes(host, certificate.key_id):
             return "replaced"
         return None
 

@@ -15,7 +15,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import NextStepRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unfinished_incidents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, is_plain
@@ -121,7 +120,7 @@ def _find_spared_keys(
     declared: set[str] = set()
     for host in set(hosts) - standing.find_out_of_service(vault, hosts):
         declared.update(key.identity for key in read_shared_keys(host))
-    return {proof.key_id for proof in on_tokens if hsm_keys.identify_key_in_use(proof.location) in declared}
+    return {proof.key_id for proof in on_tokens if KeyLocation.parse(proof.location).identity_in_use in declared}
 
 
 def describe(step: OpenStep) -> str:

@@ -254,35 +254,6 @@ def _read_replacement_notes(vault: Vault, note_paths: Iterable[str]) -> Iterator
         yield Replacement(note["key_id"], note["host"], note["key"], note["successor"], note["created"])
 
 
-def is_kept_for_decryption(key: str, key_id: str) -> bool:
-    """Return whether a key's path or URI (``key``) contains the first 16 digits of its ID.
-
-    A rotation gives such a name to an old key that it keeps for decrypting old data.
-    """
-    return key_id[:16] in key
-
-
-def warn_of_reappeared_keys(vault: Vault, host: str, keys: Mapping[str, str]) -> list[str]:
-    """Return a warning for each key that is in use again after a rotation on this host replaced it.
-
-    Args:
-        keys: The key IDs by key location.
-    """
-    locations_by_path = {}
-    for location, key_id in keys.items():
-        if not is_kept_for_decryption(location, key_id):
-            locations_by_path[build_replacement_path(key_id, host)] = location
-
-    warnings = []
-    for path in sorted(vault.exists(locations_by_path)):
-        location = locations_by_path[path]
-        warnings.append(
-            f"{location}: this key was replaced by a rotation and has reappeared, probably from a backup. Replace it "
-            f"again with the playbook rotate and -e keyops_rotate_key_ids={keys[location]}"
-        )
-    return warnings
-
-
 def has_revocations(vault: Vault) -> bool:
     """Return whether the vault notes any revocation."""
     return bool(vault.list(paths.REVOKED, limit=1))

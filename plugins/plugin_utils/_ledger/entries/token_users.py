@@ -63,7 +63,9 @@ def record(vault: Vault | None, host: str, keys: Mapping[str, str], others: Iter
 
     ``others`` has the host's other declared locations, whose entries are not those of ``keys``.
     """
-    changes = {location: key_id for location, key_id in keys.items() if is_tracked(location)}
+    changes = {
+        location: key_id for location, key_id in keys.items() if KeyLocation.parse(location).may_have_other_users
+    }
     if vault is None or isinstance(vault, EmptyVault) or not changes:
         return
 
@@ -112,29 +114,6 @@ def read_journals(vault: Vault, hosts: Iterable[str]) -> dict[str, TokenKeys]:
     for digest, table in journal.read(vault, paths.token_keys, hosts_by_digest).items():
         journals[hosts_by_digest[digest]] = TokenKeys(_parse_table(table), _parse_table(table, "next_key_id"))
     return journals
-
-
-def select_successors(keys: Iterable[str], locations: Iterable[str]) -> list[str]:
-    """Return the locations of these keys' successors. A host that gives up a shared key gives up its successor too."""
-    identities = {KeyLocation.parse(key).identity for key in keys}
-    if not identities:
-        return []
-    successors = [location for location in map(KeyLocation.parse, locations) if location.is_successor]
-    return [
-        successor.text
-        for successor in successors
-        if KeyLocation.parse(successor.without_rotation_suffix).identity in identities
-    ]
-
-
-def can_be_shared(location: str) -> bool:
-    """Return whether other hosts may use the very key at a location, as on a token."""
-    return KeyLocation.parse(location).capabilities.can_be_shared_by_hosts
-
-
-def is_tracked(location: str) -> bool:
-    """Return whether hosts may share a key location, and it is not that of a successor."""
-    return can_be_shared(location) and not KeyLocation.parse(location).is_successor
 
 
 def read_users(vault: Vault, key_ids: Iterable[str]) -> dict[str, set[str]]:

@@ -126,3 +126,43 @@ def test_a_location_selects_a_found_key(text, found, is_selected):
 def test_the_identity_has_neither_access_nor_spelling(text, identity, store_identity):
     location = KeyLocation.parse(text)
     assert (location.identity, location.store_identity) == (identity, store_identity)
+
+
+@pytest.mark.parametrize(
+    ("text", "is_named_after", "is_predecessor"),
+    [
+        ("/etc/www.key.0123456789abcdef", True, True),
+        (f"pkcs11:object=www.0123456789abcdef;type=private{QUERY}", True, True),
+        ("pkcs11:object=www%2E0123456789abcdef", True, True),
+        ("/etc/age.txt#age-0123456789abcdef", True, False),
+        ("/etc/age.txt#age-fedcba9876543210", False, False),
+        ("/etc/age.txt#age", False, False),
+        ("/etc/www.key", False, False),
+        ("/etc/www.key.fedcba9876543210", False, False),
+        ("/etc/www.key.0123456789abcdef.bak", False, False),
+        ("/etc/0123456789abcdef.key", False, False),
+        ("/etc/www-0123456789abcdef", False, False),
+        (f"/etc/www.{KEY_ID}", False, False),
+        ("/etc/keys.0123456789abcdef/www.key", False, False),
+        ("/etc/mail.p12#0123456789abcdef", False, False),
+        ("pkcs11:serial=0123456789abcdef;object=www", False, False),
+        ("pkcs11:object=www?pin-source=/etc/pin.0123456789abcdef", False, False),
+    ],
+)
+def test_only_the_name_that_a_rotation_gives_marks_a_predecessor(text, is_named_after, is_predecessor):
+    location = KeyLocation.parse(text)
+    assert (location.is_named_after(KEY_ID), location.is_predecessor(KEY_ID)) == (is_named_after, is_predecessor)
+
+
+@pytest.mark.parametrize("rotation_dir", [None, "/var/old"])
+@pytest.mark.parametrize("text", ["/etc/www.key", "/etc/age.txt#age", f"pkcs11:token=t;object=a%20b{QUERY}"])
+def test_a_predecessor_is_recognized_where_a_rotation_keeps_it(text, rotation_dir):
+    kept = KeyLocation.parse(text).locate_predecessor(KEY_ID, rotation_dir)
+    assert KeyLocation.parse(kept).is_named_after(KEY_ID)
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"), [("pkcs11:object=www", True), ("pkcs11:object=www.next", False), ("/etc/www.key", False)]
+)
+def test_only_an_activated_key_on_a_token_may_have_other_users(text, expected):
+    assert KeyLocation.parse(text).may_have_other_users is expected
