@@ -355,12 +355,11 @@ NOTES_OF_STANDING = {
     r"paths\.(host_state|owner_state|departed_key|revocation|reported_revocation|tainted_ca|affected_ca)": set(),
     r"paths\.(HOST_STATES|OWNER_STATES|DEPARTED_KEYS|REVOKED|REPORTED_REVOCATIONS|TAINTED_CAS|AFFECTED_CAS)": set(),
     r"paths\.(ban|BANS)": {"vault_facts", "vault_merge"},  # for a finding, and for the plan of a merge
-    r"departures\.read_states": {"departure"},  # writes the next report
-    # These show the stored freezes, or have agents sign them.
-    r"freezes\.read_contents": {"freeze_lift", "key_archive_info", "recovery_agents"},
+    r"departures\.read_states|decisions\.(read_holds|parse_hold)": set(),
     # Each of these answers has only some of the causes of a revocation.
     r"certificate_standing\.find_revoked_in_incidents": {"revocations"},
-    r"certificate_standing\.find_directly_revoked": {"host_retirement", "split_addresses"},
+    r"certificate_standing\.list_revoked_in_incidents": {"revocation_notes"},
+    r"certificate_standing\.find_directly_revoked": {"host_retirement"},
     r"certificate_standing\.(find_from_revoked_cas|read_cas)": {"revoked_issuers"},
 }
 
@@ -371,6 +370,98 @@ def test_rules_ask_the_ledger_for_a_standing() -> None:
     for names, allowed in NOTES_OF_STANDING.items():
         users = {path.stem for path, source in sources.items() if re.search(rf"({names})\b", source)}
         assert users == allowed, names
+
+
+def list_files_outside(*subjects: str) -> list[Path]:
+    """Return the collection's and the agent's source files for the controller, except those of these subjects."""
+    sources = [*files(), *(PLUGINS.parent / "agent" / "keyops_agent").glob("*.py")]
+    return [path for path in sources if not {"module_utils", *subjects} & set(path.relative_to(PLUGINS.parent).parts)]
+
+
+def list_used_members(path: Path, package: str) -> set[str]:
+    """Return each ``module.member`` of a package that a file imports or uses, under whatever name."""
+    tree = ast.parse(path.read_text())
+    used = set()
+    modules = {}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            assert not any(alias.name.startswith(PREFIX + package) for alias in node.names), f"{path}: use from"
+        elif isinstance(node, ast.ImportFrom) and node.module == PREFIX + package:
+            modules.update({alias.asname or alias.name: alias.name for alias in node.names})
+        elif isinstance(node, ast.ImportFrom) and str(node.module).startswith(f"{PREFIX}{package}."):
+            used.update(f"{str(node.module).rpartition('.')[2]}.{alias.name}" for alias in node.names)
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id in modules:
+            used.add(f"{modules[node.value.id]}.{node.attr}")
+    return used
+
+
+#: The members of ``_ledger/entries/`` that any file may use: types, the values that notes store, and writers.
+OPEN_MEMBER = re.compile(r"[A-Z]\w*|(add|record|set|update)(_\w+)?")
+#: The writers with other names, and the functions that prepare what is written.
+OTHER_WRITERS = {
+    "ca_copies.parse",
+    "chosen_certificates.propose",
+    "freezes.freeze",
+    "key_holders.index_hosts",
+    "key_notes.decode_certificates",
+    "key_notes.parse_certificate",
+    "observed_keys.drop_certificate",
+    "observed_keys.forget",
+    "observed_keys.respell",
+    "owner_notes.find_changes",
+    "reported_revocations.list_digests",
+}
+#: The plain reads of one kind of note, and the directories that may use each. A read whose result is filtered, or is
+#: combined with other notes, belongs in a file of the ledger.
+PLAIN_READS = {
+    "ca_copies.read": {"_certificates", "_trust"},
+    "chosen_certificates.find_ends": {"_operations"},
+    "chosen_certificates.read_claims": {"_operations"},
+    "departures.list_unfinished": {"_people"},
+    "engine_mounts.read": {"_certificates"},
+    "fresh_successors.find": {"_rotation"},
+    "handover_notes.read": {"_membership"},
+    "issuer_notes.read": {"_rotation"},
+    "managed_keys.find_undeclared": {"_rotation"},
+    # The status and the audit show the sightings.
+    "observed_cas.read_all": {"_status"},
+    "observed_keys.read_all": {"_audit", "_status"},
+    # Agents see and sign the freezes as they are stored, and the audit must not add one twice.
+    "freezes.read_contents": {"_tasks", "keyops_agent"},
+    "freezes.read_evidence": {"_tasks"},
+    "freezes.read_unfreeze_approvals": {"_tasks"},
+}
+
+
+def test_only_the_ledger_evaluates_entries() -> None:
+    readers: dict[str, set[str]] = {}
+    for path in list_files_outside("_ledger"):
+        if any("._ledger.entries" in name for name in own(path)):
+            for name in list_used_members(path, "plugin_utils._ledger.entries") - OTHER_WRITERS:
+                if not OPEN_MEMBER.fullmatch(name.partition(".")[2]):
+                    readers.setdefault(name, set()).add(path.parent.name)
+    assert readers == PLAIN_READS
+
+
+#: The builders of the paths at which no notes are stored, but archives, events, signed statements and letters.
+PATHS_WITHOUT_NOTES = {
+    *("record", "records_of", "sealed_key", "share", "layered_share", "event", "delivery"),
+    *("recovery_request", "approval", "approvals_of", "letter", "letter_reply", "mailbox"),
+    *("handover", "replacement", "succession", "successions_of", "takeover", "deposit_index", "deposit_receipt"),
+}
+
+
+def test_only_the_ledger_and_copies_build_the_paths_of_notes() -> None:
+    builders = set()
+    for path in list_files_outside("_vault", "_log", "_ledger", "_copies"):
+        if any("._formats.paths" in name for name in own(path)):
+            members = list_used_members(path, "module_utils._formats")
+            names = {name.removeprefix("paths.") for name in members if name.startswith("paths.")}
+            if any(name.islower() for name in names - PATHS_WITHOUT_NOTES):
+                builders.add(path.stem)
+    copiers = {"escrow_deposit", "excerpts", "vault_merge"}  # to a deposit, to a letter, and from another vault
+    assert builders == {*copiers, "signing_response"}  # a freeze stores the path of its evidence
 
 
 def test_only_one_file_uses_private_parts_of_ansible() -> None:

@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
     Finding,
     ObservedVault,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import agent_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, read_not_after
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import UNPROVEN, Route
 
@@ -185,8 +185,8 @@ def _build_missing_proofs_finding(route: Route) -> Finding:
     """Build the finding for a recovery group in which too few agents have recently proved access to their shares."""
     overdue = ", ".join(agent.name for agent in route.holders if not agent.is_proven)
     detail = (
-        f"{len(route.proven)} of its agents have passed a proof within {agent_proofs.VALIDITY.days} days, and a "
-        f"recovery requires {route.group.threshold}; proofs are due from {overdue}"
+        f"{len(route.proven)} of its agents have passed a proof within {agent_standing.PROOF_VALIDITY.days} days, and "
+        f"a recovery requires {route.group.threshold}; proofs are due from {overdue}"
     )
     location = f"recovery group {route.group.name}"
     return Finding(finding_kinds.AGENTS_UNPROVEN, location=location, detail=detail, subject=_join_agent_ids(route))

@@ -13,8 +13,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
@@ -284,41 +284,17 @@ def _read_signing_register(
     for key_id, revisions in revisions_by_key.items():
         covering_ids.update(signing_register.list_covering_ids(key_id, revisions[0].public_key))
 
-    registered = set()
     try:
-        for path in paging.walk_paths(vault, paths.SIGNING):
-            if path.count("/") == 1:
-                registered.add(path.split("/")[1])
+        registered = set(signing_register.list_ids(vault))
     except VaultForbidden:
         registered = set(signing_register.find_registered(vault, covering_ids))
 
-    created: dict[str, str] = {}
-    key_ids = sorted(registered)
-    for start in range(0, len(key_ids), _PATHS_PER_REQUEST):
-        entry_paths = [paths.signing_key(key_id) for key_id in key_ids[start : start + _PATHS_PER_REQUEST]]
-        for path, content in vault.read(entry_paths).items():
-            timestamp = _read_creation_time(content)
-            if timestamp:
-                created[path.split("/")[1]] = timestamp
+    claimed_times = signing_register.read_claimed_times(vault, sorted(registered))
+    created = {key_id: timestamp for key_id, timestamp in claimed_times.items() if timestamp}
 
     registered_and_archived = registered & covering_ids
     proven = signing_register.find_proven(vault, registered_and_archived)
     return frozenset(registered), proven, created
-
-
-def _read_creation_time(content: bytes) -> str:
-    """Return the creation time in a signing key's stored registration, or an empty string if it is malformed."""
-    try:
-        entry = canonical.loads(content)
-    except FormatError:
-        return ""
-    if not isinstance(entry, dict):
-        return ""
-
-    created = entry.get("created")
-    if not isinstance(created, str):
-        return ""
-    return created
 
 
 def _list_receipt_heads(receipts: Iterable[ObservedReceipt]) -> list[Head]:

@@ -12,7 +12,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -30,9 +29,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_cas, observed_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies, observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -88,15 +87,7 @@ def describe_ceremony(inventory: Sequence[str]) -> str:
 def read_copy(vault: Vault | None, host: str, key: str) -> CaCopy | None:
     """Return the vault's copy of the CA on a task's host."""
     copy = ca_copies.read(vault, _name_host(host), key)
-    return drop_banned(vault, copy) if copy else None
-
-
-def drop_banned(vault: Vault | None, copy: CaCopy) -> CaCopy:
-    """Return a copy without the dates of its banned former keys, which sign no further CRL."""
-    if vault is None or not copy.former:
-        return copy
-    banned = standing.find_banned(vault, {crl["key_id"] for crl in copy.former})
-    return replace(copy, former=[crl for crl in copy.former if crl["key_id"] not in banned])
+    return known_cas.drop_banned(vault, copy) if copy else None
 
 
 def parse_copy(host: str, params: CaOptions, reported: object) -> CaCopy:
@@ -161,13 +152,9 @@ def may_stay_absent(vault: Vault | None, host: str, key: str | None = None, name
     """
     if vault is None:
         return not named
-    keys = observed_keys.read_all(vault, [host])[host]
-    copies = [drop_banned(vault, copy) for copy in ca_copies.read_all(vault) if copy.host == host]
-    if key is not None:
-        observed_keys.respell(keys, [key])
-        keys = {key: keys[key]} if key in keys else {}
-        copies = []  # the task that renews the CRL reports its expiry
-    certificates = [observed.certificate for observed in keys.values() if observed.certificate]
+    certificates = observed_standing.list_certificates(vault, host, key)
+    # For a single key, the task that renews the CRL reports its expiry.
+    copies = known_cas.list_on_host(vault, host) if key is None else []
     if any(map(has_expired, copies)) or any(times.parse(found.not_after) <= times.now() for found in certificates):
         return False
     key_ids = {certificate.key_id for certificate in certificates}

@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -29,11 +30,11 @@ def check(vault: Vault | None, reported: object, check_mode: bool) -> list[str]:
         with explain_malformed_reply("its CA's records"):
             canonical.check_fields(started, {"path": str, "dates": dict}, "started_records")
         try:
-            known = observed_cas.read_all(vault, [str(started["dates"].get("id"))])
+            has_had_crl = known_cas.has_had_crl(vault, str(started["dates"].get("id")))
         except VaultError as error:
             warnings.append(f"It is unknown whether a CA has lost its records: {error}")
             continue
-        if any(dates["next_update"] for dates in known.values()):
+        if has_had_crl:
             run_notes.add(_TOPIC, escape_controls(started["path"]))
         if not check_mode:
             warnings += observed_cas.record(vault, started["dates"])

@@ -12,19 +12,15 @@ import re
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import (
     BANS_NEEDED,
     NOTES_NEEDED,
     Notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import lost_records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, observed_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
@@ -33,7 +29,7 @@ OutcomeT = TypeVar("OutcomeT")
 
 def compute_digest(vault: Vault | None) -> str:
     """Return the digest by which a CA recognizes the notes that it has compared already, or "" without any."""
-    return "" if vault is None else key_notes.compute_revocations_digest(vault)
+    return "" if vault is None else certificate_standing.compute_revocations_digest(vault)
 
 
 def call_ca(
@@ -61,10 +57,8 @@ def call_ca(
             "vault.path: there is no vault, so the CA's records were not compared with the revocations that it notes. "
             "Correct the path before you publish the CRL"
         )
-    certificates = []
-    for der in key_notes.read_revoked_certificates(vault):
-        if _is_unexpired(der):
-            certificates.append(pem.write("CERTIFICATE", der).decode())
+    revoked = certificate_standing.list_revoked_in_incidents(vault)
+    certificates = [pem.write("CERTIFICATE", der).decode() for der in revoked]
     notes = Notes(certificates=certificates, digest=digest or "")
     if relay == NOTES_NEEDED:
         outcome = call(notes)
@@ -93,13 +87,3 @@ def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool) 
         for dates in all_dates:
             warnings += observed_cas.record(vault, dates)
     return warnings
-
-
-def _is_unexpired(der: bytes) -> bool:
-    """Return whether a client could still accept a certificate."""
-    try:
-        description = describe.describe_certificate(certificate_reading.read_tolerantly(der, ""))
-    except FormatError:
-        return False
-    not_after = description["not_after"]
-    return not not_after or not_after >= times.format_time(times.now())

@@ -136,15 +136,15 @@ class Departure:
 
     def cancel(self) -> Outcome:
         """Record that the owner has returned, or raise OptionError if they have never left."""
-        state = departures.read_states(self.vault, [self.owner]).get(self.owner)
-        if state is None:
+        if not standing.has_ever_left(self.vault, self.owner):
             raise OptionError(f"returned: {self.owner!r} has never left; {offer('correct the name', 'correct')}")
-        if state == departures.LEFT:
+        has_left = bool(standing.find_departed_owners(self.vault, [self.owner]))
+        if has_left:
             departures.set_unfinished(self.vault, self.owner, False)
             self._record_state(departures.RETURNED, ())
         advice = "Revoked certificates stay revoked: rotate replaces the keys that are on hosts. Give others new names."
         heading = "Would be recorded as returned" if self.check_mode else "Returned"
-        return Outcome(state == departures.LEFT, [(heading, [self.owner, advice])])
+        return Outcome(has_left, [(heading, [self.owner, advice])])
 
     def _record_state(self, state: str, key_ids: Collection[str]) -> None:
         reason = self.options["reason"]
@@ -274,7 +274,7 @@ class Departure:
 def resolve_owner(vault: Vault, name: str, items: Sequence[OwnedItem], hosts: Collection[str]) -> Owner:
     """Return whom the name of a departed owner means, or raise OptionError if several people have had it."""
     normalized = owner_spellings.normalize(name)
-    has_own_departure = bool(departures.read_states(vault, [normalized]))
+    has_own_departure = standing.has_ever_left(vault, normalized)
     if not has_own_departure:  # otherwise the same command could not finish or cancel that departure
         name = owner_names.replace_former_owner(vault, name)
 

@@ -19,8 +19,13 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, key_movements, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    ca_notes,
+    holders,
+    holdings,
+    key_movements,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey

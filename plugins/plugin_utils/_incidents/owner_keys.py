@@ -4,9 +4,7 @@
 
 """Select the keys and certificates of an owner who leaves, from the vault and the inventory.
 
-1. A key belongs to the owner that was named last, in an archive record or an owner note. Where a host has proven
-   possession of a key, other hosts' notes do not count, so no host can have another's certificate revoked.
-   The exception is a renamed host: the inventory lacks the proving host, and the note has the same location.
+1. A key belongs to the owner that the vault names (_ledger/ownerships.py).
 2. A key that has no owner but its host belongs to the owner of the item at its location.
 3. A key belongs to the person whom all certificates in its archive identify, even if they have expired. Only a host
    that has the key can add certificates there.
@@ -17,26 +15,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence, Set
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterable, Sequence, Set
+from dataclasses import dataclass, field
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    holdings,
-    key_movements,
     owner_spellings,
-    records,
-    signing_register,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    key_notes,
-    observed_keys,
-    owner_notes,
-    person_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import Ownership
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.ownerships import Ownerships
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import (
     Certificate,
     parse_unexpired,
@@ -44,44 +30,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.certified_names import CertifiedNames
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
-class KnownKeys:
-    """All keys and certificates that the vault knows. One instance serves any number of departures.
-
-    Attributes:
-        latest: By key ID, the statement of ownership that is in effect.
-        archived: The IDs of the keys with an archive record.
-        certificates: Every certificate in DER, including expired ones.
-        archived_certificates: By key ID, those in its archive records.
-        past_owners: By key ID, the normalized names of all owners that were ever recorded for it.
-        people: The people of the playbook people, by normalized ID.
-    """
-
-    def __init__(self, vault: Vault, hosts: Collection[str]) -> None:
-        """Read the vault of these hosts, which has no index by owner. The duty archiver suffices."""
-        self._vault = vault
-        self._hosts = hosts
-        self.people, _damaged = person_notes.read_all(vault)
-        self.archived: set[str] = set()
-        self.certificates = {certificate.der for certificate in key_notes.iterate_certificates(vault)}
-        self.archived_certificates: dict[str, set[bytes]] = {}
-        self.past_owners: dict[str, set[str]] = {}
-        statements = self._read_proven(vault)
-        proven_ids = {key_id for key_id, _host in statements}
-        of_former_names = _select_unlisted(statements.values(), set(hosts))
-        for note in owner_notes.read_all(vault):  # 1
-            is_renamed = _identify(note) in of_former_names
-            if (note.key_id, note.host) in statements or note.key_id not in proven_ids or is_renamed:
-                statements[note.key_id, note.host] = note
-                self.past_owners.setdefault(note.key_id, set()).add(owner_spellings.normalize(note.owner))
-
-        self.latest: dict[str, Ownership] = {}
-        self._key_ids_by_host: dict[str, dict[str, list[str]]] = {}
-        for statement in sorted(statements.values(), key=lambda statement: (statement.created, statement.location)):
-            self.latest[statement.key_id] = statement
-            self._add_location(statement)
+class KnownKeys(Ownerships):
+    """The vault's keys and owners, with the people whom their certificates name."""
 
     @cached_property
     def unexpired(self) -> list[tuple[Certificate, CertifiedNames]]:
@@ -100,89 +52,9 @@ class KnownKeys:
                 people[key_id] = frozenset.intersection(*identified)
         return people
 
-    @cached_property
-    def person_ids(self) -> dict[str, set[str]]:
-        """By normalized owner, the ID that it is, or else the IDs of the people who have it as a former owner."""
-        person_ids: dict[str, set[str]] = {}
-        for person_id, person in self.people.items():
-            for owner in person.former_owners:
-                person_ids.setdefault(owner_spellings.normalize(owner), set()).add(person_id)
-        person_ids.update({person_id: {person_id} for person_id in self.people})
-        return person_ids
-
-    @cached_property
-    def recipients(self) -> dict[str, str]:
-        """By key ID, the ID of the person for whom the playbook people has generated the key."""
-        recipients = {}
-        for person_id, person in self.people.items():
-            recipients.update(dict.fromkeys(person.list_generated_key_ids(), person_id))
-        return recipients
-
-    @cached_property
-    def movements(self) -> Mapping[str, key_movements.Movements]:
-        """By host, the keys that have arrived there or left."""
-        return key_movements.read(self._vault, self._hosts).hosts
-
-    @cached_property
-    def expected(self) -> dict[str, dict[str, str]]:
-        """By host and location, the IDs of the archived keys that should be there."""
-        return holdings.find_archived_keys(self._vault, self._hosts)
-
-    @cached_property
-    def observed(self) -> Mapping[str, Mapping[str, observed_keys.ObservedKey]]:
-        """By host and location, the keys that runs have observed."""
-        return observed_keys.read_all(self._vault, self._hosts)
-
-    def _read_proven(self, vault: Vault) -> dict[tuple[str, str], Ownership]:
-        """Return, by key ID and host, what the signing register and the archive records say."""
-        statements = {}
-        for entry in signing_register.iterate_proven(vault):
-            statement = Ownership(entry.key_id, entry.host, entry.place, entry.host, entry.created)
-            statements[entry.key_id, entry.host] = statement
-        for record in records.iterate_all_valid(vault):
-            self.archived.add(record.key_id)
-            self.certificates.update(record.certificates)
-            self.archived_certificates.setdefault(record.key_id, set()).update(record.certificates)
-            self.past_owners.setdefault(record.key_id, set()).add(owner_spellings.normalize(record.key_owner))
-            statement = Ownership(record.key_id, record.host, record.place, record.key_owner, record.created)
-            earlier = statements.get((record.key_id, record.host))
-            if earlier and earlier.owner == statement.owner:  # new agents or certificates do not make it newer
-                statement = replace(statement, created=earlier.created)
-            statements[record.key_id, record.host] = statement
-        return statements
-
-    def _add_location(self, statement: Ownership) -> None:
-        """Add a successor to the keys at its location. Any other key replaces them: a station reuses its paths."""
-        location = statement.location.removesuffix(owner_notes.SUCCESSOR_SUFFIX)
-        key_ids = self._key_ids_by_host.setdefault(statement.host, {}).setdefault(location, [])
-        if location == statement.location:
-            key_ids.clear()
-        key_ids.append(statement.key_id)
-
-    def list_unreplaced(self) -> set[str]:
-        """Return the IDs of the latest key at each location, and of its successors."""
-        unreplaced: set[str] = set()
-        for on_host in self._key_ids_by_host.values():
-            unreplaced.update(*on_host.values())
-        return unreplaced
-
     def list_keys_of(self, item: OwnedItem) -> list[str]:
         """Return the IDs of the latest key at an item's location and of its successors, oldest first."""
-        on_host = self._key_ids_by_host.get(item.host, {})
-        location = item.location if item.location in on_host else spellings.choose(item.location, on_host)
-        return on_host[location] if location else []
-
-
-def _select_unlisted(proofs: Collection[Ownership], hosts: Set[str]) -> set[tuple[str, str]]:
-    """Return the ID and location of each key whose possession none of these hosts has proven."""
-    listed_ids = {proof.key_id for proof in proofs if proof.host in hosts}
-    return {_identify(proof) for proof in proofs if proof.key_id not in listed_ids}
-
-
-def _identify(statement: Ownership) -> tuple[str, str]:
-    """Return a statement's key ID, and the identity of its item's location."""
-    location = statement.location.removesuffix(owner_notes.SUCCESSOR_SUFFIX)
-    return statement.key_id, KeyLocation.parse(location).identity_in_use
+        return self.list_keys_at(item.host, item.location)
 
 
 @dataclass

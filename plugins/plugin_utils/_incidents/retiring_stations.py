@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ending_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -38,12 +38,8 @@ def may_have_people(
 
 def describe_deliveries(vault: Vault, hosts: Collection[str]) -> list[str]:
     """Return a line with a remedy for each delivery of these hosts that is unfinished, or has not been taken."""
-    people, damaged = person_notes.read_all(vault)
-    lines = []
-    for _id, person in sorted(people.items()):
-        for delivery in person.deliveries:
-            if delivery.station in hosts and (delivery.is_in_progress or delivery.waiting):
-                lines.append(f"{person.id}: {_explain(delivery)}")
+    deliveries, damaged = people.list_open_deliveries(vault, hosts)
+    lines = [f"{person.id}: {_explain(delivery)}" for person, delivery in deliveries]
     lines += [f"The note {path} in the vault is damaged, so a person may be missing here." for path in damaged]
     return [*lines, _REMOVE_DIRECTORY] if lines else []
 

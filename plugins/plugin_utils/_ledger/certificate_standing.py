@@ -34,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unexpired_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import (
     Chain,
     Link,
@@ -47,6 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     revoked_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -114,6 +115,24 @@ def find_revoked_in_incidents(vault: Vault, digests: Iterable[str]) -> set[str]:
     """
     existing = vault.exists(paths.revocation(digest) for digest in digests)
     return {path.removeprefix(paths.REVOKED) for path in existing}
+
+
+def has_revocations(vault: Vault) -> bool:
+    """Return whether the vault notes any revocation of an incident."""
+    return bool(vault.list(paths.REVOKED, limit=1))
+
+
+def compute_revocations_digest(vault: Vault) -> str:
+    """Return a digest that changes with each new note of a revocation, or "" if there is none. No note is read."""
+    note_paths = sorted(paging.walk_paths(vault, paths.REVOKED))
+    return canonical.hash_bytes("\n".join(note_paths).encode()) if note_paths else ""
+
+
+def list_revoked_in_incidents(vault: Vault) -> list[bytes]:
+    """Return the DER of the unexpired certificates whose revocation an incident has logged."""
+    digests = {path.removeprefix(paths.REVOKED) for path in paging.walk_paths(vault, paths.REVOKED)}
+    revoked = key_notes.read_certificates_by_digest(vault, digests)
+    return [certificate.der for certificate in unexpired_certificates.parse_unexpired(revoked)]
 
 
 @dataclass(frozen=True)

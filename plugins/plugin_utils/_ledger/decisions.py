@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decis
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, destroyed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import collect_agent_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
 
@@ -96,6 +96,23 @@ def read_targets(vault: Vault, decision: Decision) -> Iterator[list[Target]]:
         yield decision_statement.read_page(objects[path], digest)
 
 
+def iterate_unexpired(vault: Vault, purpose: str) -> Iterator[tuple[str, Decision, dict[str, frozenset[str]]]]:
+    """Yield each valid, unexpired decision with this purpose: its ID, itself, and the named digests by key ID."""
+    for path, content in paging.walk_objects(vault, paths.DECISIONS):
+        decision_id = path.partition("/")[2]
+        named = {}
+        try:
+            decision = decision_statement.verify(content, decision_id)
+            decision_statement.require_unexpired(decision)
+            if decision.purpose != purpose:
+                continue
+            for page in read_targets(vault, decision):
+                named.update({target.key_id: frozenset(target.sealed_keys) for target in page})
+        except (FormatError, RecoveryError, ObjectNotFound):
+            continue  # the pages of targets have the same prefix, and the status reports invalid decisions
+        yield decision_id, decision, named
+
+
 def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping[str, Iterable[Record]]) -> Poll:
     """Read the recovery agents' signed votes on a decision, such as to destroy archived keys, without verifying them.
 
@@ -115,6 +132,16 @@ def read_poll(vault: Vault, decision_id: str, decision: Decision, valid: Mapping
     for path, envelope in vault.read(agents_by_path).items():
         approvals.setdefault(agents_by_path[path], []).append(envelope)
     return decision_statement.build_poll(decision_id, decision, approvals)
+
+
+def read_first_approvals(vault: Vault, decision_id: str, agent_ids: Iterable[str]) -> dict[str, list[str]]:
+    """Return, by agent ID, each agent's first stored approval of a decision, in base64 and unverified."""
+    approval_paths = [paths.decision_approval(decision_id, agent_id, 1) for agent_id in agent_ids]
+    approvals = {}
+    for path, content in vault.read(approval_paths).items():
+        agent_id = path.split("/")[3]
+        approvals[agent_id] = [canonical.encode_base64(content)]
+    return approvals
 
 
 def is_decided(poll: Poll, revisions: Sequence[Record]) -> bool:
@@ -194,6 +221,19 @@ def read_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
     return numbered.read(vault, paths.hold, key_ids)
 
 
+def count_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, int]:
+    """Return the number of each key's holds and releases. A decision applies only while its ``Target`` has this one."""
+    return {key_id: len(contents) for key_id, contents in read_holds(vault, key_ids).items()}
+
+
+def find_protected_by_holds(vault: Vault, targets: Sequence[Target]) -> set[str]:
+    """Return the IDs of the keys that have a legal hold, or have had one since the decision with these targets."""
+    key_ids = [target.key_id for target in targets]
+    hold_counts = count_holds(vault, key_ids)
+    held_since = {target.key_id for target in targets if hold_counts[target.key_id] != target.holds}
+    return held_since.union(find_held(vault, key_ids))
+
+
 def parse_hold(content: bytes) -> Hold:
     """Parse a legal hold or a release. An unreadable object counts as a hold."""
     try:
@@ -237,15 +277,9 @@ def find_approved_for_destruction(vault: Vault, key_ids: Iterable[str]) -> dict[
     marks = destroyed_archives.read_decision_ids(vault, key_ids)
     pairs = [(decision_id, key_id) for key_id, decision_id in marks.items()]
     decided = _find_approved_targets(vault, "destroy", pairs)
-    stored_holds = read_holds(vault, marks)
-    kept = set(find_held(vault, marks))
-    kept.update(_find_archived_anew(vault, list(decided.values())))
-
-    decision_ids = {}
-    for (decision_id, key_id), target in decided.items():
-        if target.holds == len(stored_holds[key_id]) and key_id not in kept:
-            decision_ids[key_id] = decision_id
-    return decision_ids
+    targets = list(decided.values())
+    kept = find_protected_by_holds(vault, targets) | _find_archived_anew(vault, targets)
+    return {key_id: decision_id for decision_id, key_id in decided if key_id not in kept}
 
 
 def is_archived_anew(target: Target, in_use: Iterable[Record]) -> bool:

@@ -17,20 +17,25 @@ For a credential that may not read the records or the approvals, all freezes sta
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import Freeze
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import can_reach_quorum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes, has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import (
+    RecordProblem,
+    RevisionOrProblem,
+    RevisionsByKey,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -64,7 +69,7 @@ def find_frozen(
     Args:
         revisions_by_key: The revisions of these keys' archive records, if the caller has already read them.
     """
-    return evaluate_freezes(vault, freezes.read_contents(vault, key_ids), revisions_by_key)
+    return _evaluate_freezes(vault, freezes.read_contents(vault, key_ids), revisions_by_key)
 
 
 def find_frozen_now_and_ever(
@@ -73,10 +78,10 @@ def find_frozen_now_and_ever(
     """Return the result of ``find_frozen``, and the IDs of the keys that have a freeze, even a lifted one."""
     contents_by_key = freezes.read_contents(vault, key_ids)
     ever_frozen = {key_id for key_id, contents in contents_by_key.items() if contents}
-    return evaluate_freezes(vault, contents_by_key, revisions_by_key), ever_frozen
+    return _evaluate_freezes(vault, contents_by_key, revisions_by_key), ever_frozen
 
 
-def evaluate_freezes(
+def _evaluate_freezes(
     vault: Vault, contents_by_key: Mapping[str, Sequence[bytes]], revisions_by_key: RevisionsByKey | None = None
 ) -> dict[str, FrozenKey]:
     """Return the keys whose recovery is still blocked (frozen) for at least one revision of their archive record.
@@ -201,3 +206,57 @@ def offer_unfreezing(key_id: str) -> str:
     """Return the remedy for a frozen key, which completes "Have ..."."""
     text = f"its agents unfreeze it (playbook agents with keyops_unfreeze={key_id} and keyops_reason)"
     return offer(text, "run", playbook="agents", keyops_unfreeze=key_id, keyops_reason="REASON")
+
+
+def inspect(
+    vault: Vault, revisions_by_key: RevisionsByKey
+) -> tuple[dict[str, FrozenKey], dict[str, list[RecordProblem]]]:
+    """Return the result of ``find_frozen``, and by key ID the freezes and unfreeze approvals that are invalid."""
+    contents_by_key = freezes.read_contents(vault, revisions_by_key)
+    problems = {}
+    for key_id, contents in contents_by_key.items():
+        if contents:
+            problems[key_id] = list(_find_unreadable_freezes(key_id, contents))
+            problems[key_id] += _find_invalid_approvals(vault, key_id, contents, revisions_by_key[key_id])
+    return _evaluate_freezes(vault, contents_by_key, revisions_by_key), problems
+
+
+def _find_unreadable_freezes(key_id: str, contents: Iterable[bytes]) -> Iterator[RecordProblem]:
+    """Yield a problem for each stored block on a key's recovery (freeze) that cannot be parsed."""
+    for number, content in enumerate(contents, start=1):
+        freeze = freeze_format.parse(key_id, number, content)
+        if not freeze.is_readable:
+            yield RecordProblem(paths.freeze(key_id, freeze.number), freeze.reason)
+
+
+def _find_invalid_approvals(
+    vault: Vault, key_id: str, freeze_contents: Sequence[bytes], all_revisions: Iterable[RevisionOrProblem]
+) -> Iterator[RecordProblem]:
+    """Yield a problem for each invalid approval to lift the blocks on a key's recovery (``freeze_contents``).
+
+    An approval is invalid if it does not verify for a recovery agent in any revision of the key's archive record.
+    """
+    freeze_id = freeze_format.compute_freeze_id(key_id, freeze_contents)
+    agents = list(records.list_agents(records.list_valid(all_revisions)))
+    agent_ids_by_path = {}
+    for agent in agents:
+        for number in range(1, freezes.MAX_APPROVALS_PER_AGENT + 1):
+            agent_ids_by_path[paths.unfreeze_approval(key_id, freeze_id, agent.agent_id, number)] = agent.agent_id
+
+    try:
+        objects = vault.read(agent_ids_by_path)
+    except VaultForbidden:
+        return
+
+    for path, agent_id in agent_ids_by_path.items():
+        if path not in objects:
+            continue
+        poll = lift_statement.build_poll(key_id, freeze_id, {agent_id: [objects[path]]})
+        if not any(has_voted(agent, poll) for agent in agents):
+            yield RecordProblem(path, "is not a valid unfreeze approval of these freezes by this agent, and is ignored")
+
+
+def read_poll(vault: Vault, key_id: str, freeze_id: str, agent_ids: Iterable[str]) -> Poll:
+    """Return these agents' votes to lift a key's set of freezes."""
+    approvals = freezes.read_unfreeze_approvals(vault, {key_id: freeze_id}, {key_id: agent_ids})
+    return lift_statement.build_poll(key_id, freeze_id, approvals[key_id])

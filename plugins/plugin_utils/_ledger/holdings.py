@@ -56,6 +56,11 @@ def list_certificates(vault: Vault, host: str) -> list[KnownCertificate]:
     return key_notes.read_certificates(vault, (), host)
 
 
+def list_key_certificates(vault: Vault, host: str, key_id: str) -> list[bytes]:
+    """Return the DER certificates of one key that were ever observed on a host."""
+    return [known.der for known in key_notes.read_certificates(vault, [key_id]) if known.host == host]
+
+
 def find_certificates(vault: Vault, hosts: Collection[str]) -> dict[str, list[KnownCertificate]]:
     """Return ``list_certificates`` for each host, from one listing."""
     return key_notes.CertificateIndex(vault).read(hosts) if hosts else {}

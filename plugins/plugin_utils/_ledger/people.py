@@ -6,13 +6,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Delivery, Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -64,3 +64,14 @@ def read(vault: Vault, further_ids: Iterable[str] = ()) -> People:
         revoked=frozenset(key.key_id for key in revoked),
         damaged=damaged,
     )
+
+
+def list_open_deliveries(vault: Vault, stations: Collection[str]) -> tuple[list[tuple[Person, Delivery]], list[str]]:
+    """Return these stations' deliveries that are unfinished or wait to be taken, and the paths of damaged notes."""
+    by_id, damaged = person_notes.read_all(vault)
+    deliveries = []
+    for _id, person in sorted(by_id.items()):
+        for delivery in person.deliveries:
+            if delivery.station in stations and (delivery.is_in_progress or delivery.waiting):
+                deliveries.append((person, delivery))
+    return deliveries, damaged

@@ -38,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 VERSION = "keyops-signing-key/1"
 _PAGE_SIZE = 1000
+_TIMES_PER_REQUEST = 5000
 _FIELDS = {
     "key_id": str,
     "usage": str,
@@ -185,6 +186,27 @@ def read_claimed_hosts(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
 def read_claimed_algorithms(vault: Vault, key_ids: Iterable[str]) -> set[str]:
     """Return the algorithms that the entries of these keys name, without verifying them."""
     return {_read_claim(content, "algorithm") for content in _read_entries(vault, key_ids).values()}
+
+
+def read_claimed_times(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:
+    """Return the unverified creation time in the entry of each key that has one; empty if the entry names none."""
+    entries = paging.read_each(vault, map(paths.signing_key, key_ids), _TIMES_PER_REQUEST)
+    return {_get_key_id(path): _read_creation_time(content) for path, content in entries}
+
+
+def _read_creation_time(content: bytes) -> str:
+    """Return the creation time in a signing key's stored registration, or an empty string if it is malformed."""
+    try:
+        entry = canonical.loads(content)
+    except FormatError:
+        return ""
+    if not isinstance(entry, dict):
+        return ""
+
+    created = entry.get("created")
+    if not isinstance(created, str):
+        return ""
+    return created
 
 
 def find_claimed_ca_keys(vault: Vault, key_ids: Iterable[str]) -> set[str]:

@@ -107,6 +107,11 @@ def find_departed_owners(vault: Vault | None, owners: Iterable[str]) -> frozense
     return frozenset(owner for owner, state in states.items() if state == departures.LEFT)
 
 
+def has_ever_left(vault: Vault, owner: str) -> bool:
+    """Return whether an owner has left, even if they have returned since."""
+    return bool(departures.read_states(vault, [owner]))
+
+
 def find_departed_keys(vault: Vault | None, key_ids: Iterable[str]) -> frozenset[str]:
     """Return the IDs of the given keys whose owners have left and have not returned; none without a vault."""
     if vault is None:

@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -40,11 +40,8 @@ def read(
     vault: Vault, archives: Archives, key_ids: Collection[str], additional: Iterable[KnownCertificate] = ()
 ) -> list[Certificate]:
     """Return the unexpired certificates of these keys from the vault's notes, their archives and ``additional``."""
-    known = [*key_notes.read_certificates(vault, key_ids), *additional]
-    candidates = {certificate.der for certificate in known}
-    for key_id in key_ids:
-        for record in archives.get(key_id, ()):
-            candidates.update(record.certificates)
+    candidates = known_keys.list_certificates(vault, archives, key_ids)
+    candidates.update(certificate.der for certificate in additional)
     return [certificate for certificate in parse_unexpired(candidates) if certificate.key_id in key_ids]
 
 

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Collection, Iterator, Mapping, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
@@ -33,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     unexpired_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives, KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -90,7 +90,25 @@ def find(vault: Vault, archives: Archives, hosts: Collection[str], agents: Mappi
         steps += _find_interrupted_retirements(vault, retired)
         steps += _find_retired_certificates(vault, archives, retired, banned, hosts)
     steps += [OpenStep(Task.FINISH_DEPARTURE, person=owner) for owner in departures.list_unfinished(vault)]
+    steps = _mark_steps_from_list(vault, steps)
     return sorted(steps, key=lambda step: (step.host, step.person, step.key_id))
+
+
+def _mark_steps_from_list(vault: Vault, steps: list[OpenStep]) -> list[OpenStep]:
+    """Return the steps with ``is_from_list`` set. Only the playbook people knows a person's history and issuers."""
+    if not any(step.task in (Task.FINISH_DEPARTURE, Task.REVOKE_STOLEN_KEY) for step in steps):
+        return steps
+    people, _damaged = person_notes.read_all(vault)
+    key_ids: set[str] = set()
+    for person in people.values():
+        key_ids.update(revocation.key_id for revocation in person.revocations)
+
+    def is_from_list(step: OpenStep) -> bool:
+        if step.task is Task.FINISH_DEPARTURE:
+            return step.person in people and bool(people[step.person].left)
+        return step.task is Task.REVOKE_STOLEN_KEY and step.key_id in key_ids
+
+    return [replace(step, is_from_list=is_from_list(step)) for step in steps]
 
 
 def _find_for_stolen_keys(vault: Vault, archives: Archives, banned: Set[str], hosts: Set[str]) -> Iterator[OpenStep]:

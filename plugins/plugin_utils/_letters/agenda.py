@@ -24,19 +24,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.succe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import OpenRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import CompletionOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted, would_reach_quorum
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    agent_standing,
     alarms,
     current_revisions,
     decisions,
+    freeze_standing,
     records,
     slot_notes,
     standing,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import agent_proofs, freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
     change_plan,
@@ -64,7 +64,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey im
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: The age at which an agent's proof is requested again: half of the time for which a proof counts.
-_PROOF_INTERVAL = agent_proofs.VALIDITY / 2
+_PROOF_INTERVAL = agent_standing.PROOF_VALIDITY / 2
 _MAX_NAMED_KEYS = 5
 
 
@@ -538,10 +538,7 @@ class _AgendaBuilder:
 
             voters = [recorded for recorded, _current in self._list_voters([step.key_id])]
             voter_ids = [agent.agent_id for agent in voters]
-            approvals = freezes.read_unfreeze_approvals(
-                self._vault, {step.key_id: step.subject_id}, {step.key_id: voter_ids}
-            )
-            poll = lift_statement.build_poll(step.key_id, step.subject_id, approvals[step.key_id])
+            poll = freeze_standing.read_poll(self._vault, step.key_id, step.subject_id, voter_ids)
             for agent in voters:
                 if not has_voted(agent, poll):
                     add_due_letter(self.agenda.due_letters, agent, step, [step.key_id])

@@ -31,8 +31,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox, stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, current_revisions, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    agent_standing,
+    alarms,
+    current_revisions,
+    records,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import outbox, replies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, add_due_letter
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies import Reply
@@ -127,8 +131,7 @@ class RequestLetters:
         certificates = {}
         for revisions in revisions_of_keys:
             certificates.update({agent.agent_id: agent.signing_certificate for agent in records.list_agents(revisions)})
-        found = absences.read(self.vault, certificates)
-        return {agent_id for agent_id, absence in found.items() if absence.state != absences.FAILED}
+        return agent_standing.find_lost_or_left(self.vault, certificates)
 
     def store_replies(self, log: TaskLog) -> list[str]:
         """Store the replies to this request from the inbox, remove their files, and describe each unusable file."""

@@ -6,25 +6,20 @@
 
 from __future__ import annotations
 
-import contextlib
 import datetime
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    ObjectNotFound,
-    RecoveryError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import DecisionShares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 try:
@@ -96,11 +91,11 @@ def _build_retirement(
             if agent.share in digests:
                 successor_ids.add(agent.agent_id)
 
-    holds = decisions.read_holds(vault, named_digests)
+    hold_counts = decisions.count_holds(vault, named_digests)
     targets = []
     for key_id, digests in named_digests.items():
         key_owner = in_use[key_id][-1].key_owner
-        targets.append(Target(key_id, key_owner, tuple(sorted(digests)), len(holds[key_id])))
+        targets.append(Target(key_id, key_owner, tuple(sorted(digests)), hold_counts[key_id]))
 
     decision_id = _find_decision(vault, purpose, named_digests)
     return ShareRetirement(purpose, targets, frozenset(successor_ids), decision_id)
@@ -112,21 +107,9 @@ def _find_decision(vault: Vault, purpose: str, named_digests: Mapping[str, set[s
     The decision must have this purpose, and list all secret share digests in ``named_digests`` (by key ID).
     """
     candidates = []
-    for path, content in paging.walk_objects(vault, paths.DECISIONS):
-        # Skip pages of targets, which have the same prefix, and expired decisions.
-        with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):
-            decision = decision_statement.verify(content, path.partition("/")[2])
-            decision_statement.require_unexpired(decision)
-
-            covered: dict[str, Sequence[str]] = {}
-            if decision.purpose == purpose:
-                for page in decisions.read_targets(vault, decision):
-                    for target in page:
-                        covered[target.key_id] = target.sealed_keys
-
-            if all(digests.issubset(covered.get(key_id, ())) for key_id, digests in named_digests.items()):
-                candidates.append((decision.created, decision.compute_id()))
-
+    for decision_id, decision, covered in decisions.iterate_unexpired(vault, purpose):
+        if all(digests.issubset(covered.get(key_id, ())) for key_id, digests in named_digests.items()):
+            candidates.append((decision.created, decision_id))
     if not candidates:
         return None
     _created, decision_id = max(candidates)

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     OptionError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
     RecordedAgent,
@@ -29,7 +29,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, public_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate, groups
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences, agent_proofs
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import agent_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.agent_standing import AgentState
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _DEFAULT_THRESHOLD = _options.RECOVERY_GROUPS["recovery_groups"]["options"]["threshold"]["default"]
@@ -155,8 +156,8 @@ def read_roster(
         RecoveryGroupError: ``lost`` names an agent who is not in the group.
     """
     listed = build_roster(recovery_groups, archived)
-    absent = absences.read(vault, {agent.agent_id: agent.signing_certificate for agent in listed.agents})
-    agents = [_add_vault_state(vault, agent, absent.get(agent.agent_id)) for agent in listed.agents]
+    states = agent_standing.read(vault, {agent.agent_id: agent.signing_certificate for agent in listed.agents})
+    agents = [_add_vault_state(agent, states[agent.agent_id]) for agent in listed.agents]
     return Roster(agents, listed.problems, recovery_groups)
 
 
@@ -191,18 +192,8 @@ def _list_lost_names(recovery_groups: Sequence[Mapping[str, Any]]) -> Iterator[t
             yield str(group.get("name")), name
 
 
-def _add_vault_state(vault: Vault, agent: Agent, absence: absences.Absence | None) -> Agent:
-    """Return the recovery agent with the result of their latest test of decrypting their secret shares.
-
-    ``absence`` (recorded as lost, left or failed) is added too, unless the agent has passed that test since.
-    """
-    proofs = agent_proofs.read(vault, {agent.agent_id: agent.signing_certificate})
-    proof = proofs.get(agent.agent_id)
-    state = None
-    if absence and not absence.is_cancelled_by(proof):
-        state = absence.state
-    is_proven = not agent.is_lost and state is None and agent_proofs.is_current(proof, times.now())
-    return replace(agent, proof=proof, is_proven=is_proven, absence=state)
+def _add_vault_state(agent: Agent, state: AgentState) -> Agent:
+    return replace(agent, proof=state.proof, is_proven=state.is_proven and not agent.is_lost, absence=state.absence)
 
 
 def _iter_inventory_agents(recovery_groups: Sequence[Mapping[str, Any]], problems: list[str]) -> Iterator[Agent]:

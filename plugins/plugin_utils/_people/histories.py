@@ -21,8 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import QuorumNotReached
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import delivered_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    delivered_certificates,
     destroyed_archives,
     freeze_standing,
     key_movements,

@@ -28,13 +28,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    delivered_certificates,
-    observed_certificates,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    delivered_certificates,
+    holders,
+    location_notes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person

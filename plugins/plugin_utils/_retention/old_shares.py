@@ -21,18 +21,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from typing import Any, NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Result, Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, has_voted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    agent_standing,
     current_revisions,
     decisions,
     destroyed_archives,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_roster
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage, share_statements
@@ -137,8 +136,8 @@ class OldShares:
         for name in sorted(self.successors_without_proof):
             warnings.append(
                 f"old shares are kept because the successor {name!r} has not proven in the last "
-                f"{agent_proofs.VALIDITY.days} days that their keys decrypt shares; have them run the playbook prove, "
-                "then try again"
+                f"{agent_standing.PROOF_VALIDITY.days} days that their keys decrypt shares; have them run the "
+                "playbook prove, then try again"
             )
         if self.successors_without_approval:
             names = ", ".join(sorted(self.successors_without_approval))
@@ -323,16 +322,11 @@ class OldShares:
     def _find_agents_without_proof(self, successors: Set[RecordedAgent]) -> set[RecordedAgent]:
         """Return the new agents who are reported lost, or have not recently proven that they can decrypt shares."""
         certificates = {agent.agent_id: agent.signing_certificate for agent in successors}
-        proofs = agent_proofs.read(self._vault, certificates)
+        proven_ids = agent_standing.find_with_current_proof(self._vault, certificates)
         for listed in read_roster(self._vault, self._recovery_groups).agents:
             if listed.is_lost:
-                proofs.pop(listed.agent_id, None)
-
-        without_proof = set()
-        for agent in successors:
-            if not agent_proofs.is_current(proofs.get(agent.agent_id), times.now()):
-                without_proof.add(agent)
-        return without_proof
+                proven_ids.discard(listed.agent_id)
+        return {agent for agent in successors if agent.agent_id not in proven_ids}
 
 
 def _has_confirmed_share(agent: RecordedAgent, poll: Poll, named_digests: Set[str]) -> bool:

@@ -17,18 +17,14 @@ A record is an unauthenticated claim, so an object that another revision refers 
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
     Record,
     RecordedAgent,
     RecordedGroup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
     RETIRE_REVISION,
     Decision,
@@ -53,7 +49,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsole
     ObsoleteArchive,
     list_current_agents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 REASON = "destroy the shares of a group that has lost its quorum; the keys were archived again"
@@ -192,18 +187,8 @@ def _find_covering_decision(
 def _read_open_decisions(vault: Vault) -> list[_OpenDecision]:
     """Return the decisions to destroy obsolete key shares that are neither expired nor closed, oldest first."""
     found = []
-    for path, content in paging.walk_objects(vault, paths.DECISIONS):
-        decision_id = path.partition("/")[2]
-        # Objects that are only a page of targets, and expired decisions, are skipped.
-        with contextlib.suppress(FormatError, RecoveryError, ObjectNotFound):
-            decision = decision_statement.verify(content, decision_id)
-            decision_statement.require_unexpired(decision)
-            if decision.purpose != RETIRE_REVISION or retirement_waits.is_closed(vault, decision_id):
-                continue
-            named = {}
-            for page in decisions.read_targets(vault, decision):
-                for target in page:
-                    named[target.key_id] = frozenset(target.sealed_keys)
+    for decision_id, decision, named in decisions.iterate_unexpired(vault, RETIRE_REVISION):
+        if not retirement_waits.is_closed(vault, decision_id):
             found.append(_OpenDecision(decision_id, decision, named))
     return sorted(found, key=lambda open_decision: open_decision.decision.created)
 

@@ -21,8 +21,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     InstalledCertificate,
     KeyOptions,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, holdings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificate_standing,
+    holdings,
+    observed_standing,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import ObservedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
@@ -59,9 +63,7 @@ def _may_be_due(state: RotationState, key: str) -> bool:
     if vault is None:
         return has_certificate or bool(state.criteria.key_ids)
 
-    recorded = observed_keys.read_all(vault, [state.host.name])[state.host.name]
-    observed_keys.respell(recorded, [key])
-    observed = recorded.get(key, ObservedKey())
+    observed = observed_standing.find_key(vault, state.host.name, key)
     if observed.is_pending or observed.is_rolled_back or observed.has_former_ca:
         return True
     if has_certificate and _may_need_certificate(state, vault, observed):

@@ -11,9 +11,9 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, signing_register, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -57,15 +57,15 @@ def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) 
     later_revisions = records.read_revisions(vault, first_revisions.keys() - generation_times.keys())
     generation_times.update(_find_archived_times(later_revisions, host, sealed_keys))
 
-    undated = {paths.signing_key(key_id): key_id for key_id in sealed_keys if key_id not in generation_times}
-    register_entries = {undated[path]: entry for path, entry in vault.read(undated).items()}
-    for key_id, entry in register_entries.items():
-        registered_time = _read_registered_time(entry)
+    undated = [key_id for key_id in sealed_keys if key_id not in generation_times]
+    claimed_times = signing_register.read_claimed_times(vault, undated)
+    for key_id, timestamp in claimed_times.items():
+        registered_time = _parse_time(timestamp)
         if registered_time:
             generation_times[key_id] = registered_time
 
     ban_times = standing.read_ban_times(vault, sealed_keys)
-    return KeyRecords(generation_times, frozenset(first_revisions), ban_times, registered=frozenset(register_entries))
+    return KeyRecords(generation_times, frozenset(first_revisions), ban_times, registered=frozenset(claimed_times))
 
 
 def read_first_time(vault: Vault, key_id: str) -> datetime.datetime | None:
@@ -73,8 +73,7 @@ def read_first_time(vault: Vault, key_id: str) -> datetime.datetime | None:
     for revision in records.read_revisions(vault, [key_id])[key_id]:
         if isinstance(revision, Record):
             return times.parse(revision.created)
-    path = paths.signing_key(key_id)
-    return _read_registered_time(vault.read([path]).get(path))
+    return _parse_time(signing_register.read_claimed_times(vault, [key_id]).get(key_id, ""))
 
 
 def _find_archived_times(
@@ -91,14 +90,8 @@ def _find_archived_times(
     return archived_times
 
 
-def _read_registered_time(entry: bytes | None) -> datetime.datetime | None:
-    """Return the creation time in an entry of the signing register, or None if the entry is missing or invalid."""
-    if not entry:
-        return None
+def _parse_time(timestamp: str) -> datetime.datetime | None:
     try:
-        value = canonical.loads(entry)
-        if not isinstance(value, Mapping):
-            return None
-        return times.parse(str(value.get("created")))
+        return times.parse(timestamp)
     except FormatError:
         return None

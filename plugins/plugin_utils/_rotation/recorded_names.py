@@ -10,7 +10,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import Names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: RFC 4514 has no name for this attribute, so a formatted subject has its OID.
@@ -26,8 +26,8 @@ def read(vault: Vault | None, host: str, location: str, key_id: str | None, in_u
     Raises:
         OptionError: The vault has none.
     """
-    known = key_notes.read_certificates(vault, [key_id]) if vault is not None and key_id else []
-    certificates = [issued.read(pem.write("CERTIFICATE", note.der).decode()) for note in known if note.host == host]
+    known = holdings.list_key_certificates(vault, host, key_id) if vault is not None and key_id else []
+    certificates = [issued.read(pem.write("CERTIFICATE", der).decode()) for der in known]
     if not certificates:
         raise OptionError(
             f"{location}: its names come from facts, and the vault has no certificate of the key to take them from. "

@@ -12,7 +12,7 @@ from functools import partial
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains, observed_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     key_notes,
@@ -51,10 +51,9 @@ def is_rolled_back(state: RotationState, row: CheckedRow) -> bool:
     if state.host.vault is None or certificate is None:
         return False
     try:
-        keys = observed_keys.read_all(state.host.vault, [state.host.name])[state.host.name]
+        return observed_standing.was_restored(state.host.vault, state.host.name, certificate.digest)
     except VaultForbidden:  # provisioning warns that the credential lacks this right
         return False
-    return any(observed.restored == certificate.digest for observed in keys.values())
 
 
 def _list_revoked(state: RotationState) -> list[str]:

@@ -20,10 +20,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export_info, key_services
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import CERTIFICATES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificate_standing,
+    observed_standing,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     managed_keys,
-    observed_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import Inspection
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
@@ -115,9 +118,7 @@ def _needs_certificate(state: RotationState, key: str) -> bool:
     vault = state.host.vault
     if vault is None:
         return False
-    keys = observed_keys.read_all(vault, [state.host.name])[state.host.name]
-    observed_keys.respell(keys, [key])
-    certificate = keys[key].certificate if key in keys else None
+    certificate = observed_standing.find_key(vault, state.host.name, key).certificate
     if certificate is None:
         return False
     start = times.parse(certificate.not_before)

@@ -342,8 +342,8 @@ def _describe_decision(
 
     # A decision does not apply to a key that was put on hold afterwards, even if that hold has been released.
     holdable_keys = () if decision.purpose in SHARE_PURPOSES else present
-    current_holds = decisions.read_holds(vault, holdable_keys)
-    held = sum(len(holds) != hold_counts[key_id] for key_id, holds in current_holds.items())
+    current_counts = decisions.count_holds(vault, holdable_keys)
+    held = sum(count != hold_counts[key_id] for key_id, count in current_counts.items())
     summary = votes.describe()
     if held >= len(remaining):
         summary["possible"] = False

@@ -9,7 +9,7 @@ from __future__ import annotations
 import datetime
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
@@ -31,9 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     KeyOptions,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    replaced_keys,
-    standing,
+    known_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     ca_copies,
@@ -45,6 +43,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.o
     ObservedKey,
     ObservedKeys,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.observed_standing import WITHDRAWN, NotedStates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_sightings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -55,8 +54,6 @@ UNUSABLE = ("banned", "revoked", "replaced")
 UNKNOWN = "unknown"
 #: The services rejected a new key or certificate, and the restored one is neither overdue nor unusable.
 ROLLED_BACK = "rolled_back"
-#: The host is retired or compromised, or the owner of a key without services has left. Nothing is to be renewed.
-WITHDRAWN = "withdrawn"
 STATES = (*IN_TIME, *OVERDUE, *UNUSABLE, ROLLED_BACK, UNKNOWN, WITHDRAWN)
 _MAX_EXAMPLES = 3
 
@@ -73,7 +70,7 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
     """Evaluate what the vault has about the certificates of these hosts. ``events`` has the log's recoveries."""
     now = times.now()
     keys_by_host = observed_keys.read_all(vault, hosts)
-    noted = _NotedStates(vault, keys_by_host)
+    noted = NotedStates(vault, keys_by_host)
     sightings = key_sightings.find(vault, keys_by_host, events)
     rows = []
     in_use = []
@@ -103,42 +100,6 @@ def read_cas(vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> list[CaR
     for keys in keys_by_host.values():
         certificates += [observed.certificate for observed in keys.values() if observed.certificate]
     return _describe_cas(vault, certificates, times.now())
-
-
-class _NotedStates:
-    """What the vault notes about the recorded keys and their hosts, apart from dates."""
-
-    def __init__(self, vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> None:
-        certificates = []
-        host_keys = []
-        for host, keys in keys_by_host.items():
-            own = [observed.certificate for observed in keys.values() if observed.certificate]
-            certificates += own
-            host_keys += [(host, certificate.key_id) for certificate in own]
-
-        key_ids = {certificate.key_id for certificate in certificates}
-        self.out_of_service = standing.find_out_of_service(vault, keys_by_host)
-        self._departed = standing.find_departed_keys(vault, key_ids)
-        self._banned = standing.find_banned(vault, key_ids)
-        self._revoked = certificate_standing.find_revoked(vault, certificates)
-        self._replaced = replaced_keys.read(vault, host_keys)
-
-    def find_state(self, host: str, observed: ObservedKey) -> str | None:
-        """Return the state of a certificate whose dates do not matter; None if they do."""
-        certificate = observed.certificate
-        if host in self.out_of_service:
-            return WITHDRAWN
-        if certificate is None:
-            return None
-        if certificate.key_id in self._departed and not (observed.has_services or observed.is_reassigned):
-            return WITHDRAWN
-        if certificate.key_id in self._banned:
-            return "banned"
-        if certificate in self._revoked:
-            return "revoked"
-        if self._replaced.includes(host, certificate.key_id):
-            return "replaced"
-        return None
 
 
 def _parse_dates(certificate: Certificate) -> InstalledCertificate:
@@ -205,11 +166,7 @@ def _describe_cas(vault: Vault, certificates: Iterable[Certificate], now: dateti
             dates_by_id[current["id"]] = current
             mounts_by_id[current["id"]] = mount
 
-    copies = ca_copies.read_all(vault) if by_ca else []
-    offline = {copy.id: absent_cas.drop_banned(vault, copy) for copy in copies if copy.is_offline}
-    for copy in list(offline.values()):
-        for crl in copy.former:
-            offline.setdefault(crl["id"], replace(copy, next_update=crl["next_update"]))
+    offline = known_cas.find_offline(vault) if by_ca else {}
 
     rows = []
     for (name, ca_id), issued in sorted(by_ca.items()):

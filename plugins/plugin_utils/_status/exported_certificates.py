@@ -18,9 +18,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_keys, owner_spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -71,10 +70,7 @@ def read(
     if not exports:
         return []
 
-    candidates = {certificate.der for certificate in key_notes.read_certificates(vault, exports)}
-    for key_id in exports:
-        for record in archives.get(key_id, ()):
-            candidates.update(record.certificates)
+    candidates = known_keys.list_certificates(vault, archives, exports)
 
     certificates = []
     for der in sorted(candidates):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
@@ -18,7 +18,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unfinished_incidents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, is_plain
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep, Task
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -79,26 +78,9 @@ def find(
         if not agent.is_lost:
             agents[agent.agent_id] = agent.name
             agents[agent.signer_id] = agent.name
-    steps = _mark_steps_from_list(vault, unfinished_incidents.find(vault, survey.archives, hosts, agents))
+    steps = unfinished_incidents.find(vault, survey.archives, hosts, agents)
     spared = _find_spared_keys(vault, survey, steps, hosts, read_shared_keys)
     return [step for step in steps if step.task is not Task.REVOKE_RETIRED_KEY or step.key_id not in spared]
-
-
-def _mark_steps_from_list(vault: Vault, steps: list[OpenStep]) -> list[OpenStep]:
-    """Return the steps with ``is_from_list`` set. Only the playbook people knows a person's history and issuers."""
-    if not any(step.task in (Task.FINISH_DEPARTURE, Task.REVOKE_STOLEN_KEY) for step in steps):
-        return steps
-    people, _damaged = person_notes.read_all(vault)
-    key_ids: set[str] = set()
-    for person in people.values():
-        key_ids.update(revocation.key_id for revocation in person.revocations)
-
-    def is_from_list(step: OpenStep) -> bool:
-        if step.task is Task.FINISH_DEPARTURE:
-            return step.person in people and bool(people[step.person].left)
-        return step.task is Task.REVOKE_STOLEN_KEY and step.key_id in key_ids
-
-    return [replace(step, is_from_list=is_from_list(step)) for step in steps]
 
 
 def _find_spared_keys(

@@ -6,14 +6,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import islice
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     destroyed_archives,
     freeze_standing,
     holdings,
+    key_marks,
     records,
     standing,
     stored_shares,
@@ -175,23 +176,9 @@ class _ArchiveReader:
         cannot be recovered.
         """
         self._vault = vault
-        self._filter_frozen = self._build_key_filter(paths.FREEZES)
-        self._filter_held = self._build_key_filter(paths.HOLDS)
-        self._filter_marked_destroyed = self._build_key_filter(paths.DESTROYED)
-        self._filter_written_off = self._build_key_filter(paths.WRITE_OFFS)
+        self._marks = key_marks.read(vault)
         self.invalid: list[records.RecordProblem] = []
         self.hidden: list[records.RecordProblem] = []
-
-    def _build_key_filter(self, prefix: str) -> Callable[[Collection[str]], Collection[str]]:
-        """Return a function that filters key IDs down to the few that have vault objects under a prefix.
-
-        One listing saves a look-up for each key. If the credential may not list the prefix, the filter keeps all IDs.
-        """
-        try:
-            key_ids = frozenset(path.removeprefix(prefix).partition("/")[0] for path in self._vault.list(prefix))
-        except VaultForbidden:
-            return frozenset
-        return key_ids.intersection
 
     def read_all(self) -> Iterator[ArchivedKey]:
         """Yield the state of every key that has an object, valid or not, among the vault's archive records."""
@@ -232,13 +219,13 @@ class _ArchiveReader:
         all_parts = frozenset().union(*parts.values())
         intact = self._find_intact(all_parts)
         frozen, ever_frozen = freeze_standing.find_frozen_now_and_ever(
-            self._vault, self._filter_frozen(entries), entries
+            self._vault, self._marks.select_frozen(entries), entries
         )
-        held = self._find_held(self._filter_held(entries))
-        marked = self._filter_marked_destroyed(entries)
+        held = self._find_held(self._marks.select_held(entries))
+        marked = self._marks.select_destroyed(entries)
         destroyed = destroyed_archives.find(self._vault, marked)
         destruction_decisions = decisions.find_approved_for_destruction(self._vault, set(marked) - destroyed)
-        write_off_candidates = {key_id: revisions[key_id] for key_id in self._filter_written_off(entries)}
+        write_off_candidates = {key_id: revisions[key_id] for key_id in self._marks.select_written_off(entries)}
         written_off = write_offs.read(self._vault, write_off_candidates)
 
         for key_id in entries:

@@ -12,7 +12,7 @@ from __future__ import annotations
 import secrets
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, possession
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_proof as protocol
@@ -22,8 +22,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
 
@@ -94,7 +94,7 @@ def _prove(task: ControllerTask[protocol.Options]) -> TaskResult:
             f"{name} ({agent_id[:16]}) opened {decrypted} of {len(reply.results)} shares, and has {sample.share_count}"
         )
         task.log.write("prove", "failed" if warnings else "success", detail=detail)
-        _store_proof(task.vault, agent_id, proof["proof"])
+        agent_proofs.add(task.vault, agent_id, canonical.decode_base64(proof["proof"]))
     result = {
         "changed": True,
         "agent_id": agent_id,
@@ -123,7 +123,7 @@ def _record_failure(task: ControllerTask[protocol.Options], request: protocol.Fa
     except HostFailed:
         signed = {}  # the signing key is lost too, which the message below reports
     for agent_id, proof in signed.items():
-        _store_proof(task.vault, agent_id, proof)
+        agent_proofs.add(task.vault, agent_id, canonical.decode_base64(proof))
 
     if signed:
         outcome = (
@@ -135,11 +135,6 @@ def _record_failure(task: ControllerTask[protocol.Options], request: protocol.Fa
         f"{outcome}. Restore the key and run prove again, or have the administrator add "
         f"'lost: [{task.params['agent']}]' to your recovery group"
     )
-
-
-def _store_proof(vault: Vault, agent_id: str, proof: str) -> None:
-    """Append a recovery agent's signed result of a share decryption test, given in base64, to those in the vault."""
-    numbered.add(vault, paths.proof, {agent_id: lambda _number: canonical.decode_base64(proof)})
 
 
 def _read_sampled_shares(vault: Vault, sample: _Sample, name: str) -> dict[str, RecordsAndShares]:

@@ -132,7 +132,7 @@ def _approve(task: ControllerTask[protocol.Options], decision_id: str) -> TaskRe
     for agent_id in unverified_ids:
         summary.signer_ids.pop(agent_id, None)
 
-    approvals = _read_first_approvals(task.vault, decision_id, summary.signer_ids)
+    approvals = decisions.read_first_approvals(task.vault, decision_id, summary.signer_ids)
     relay = protocol.ApproveRequest(
         envelope=canonical.encode_base64(envelope), agents=summary.signer_ids, approvals=approvals
     )
@@ -161,16 +161,6 @@ def _collect_digests(page: Iterable[Target]) -> set[str]:
     for target in page:
         digests.update(target.sealed_keys)
     return digests
-
-
-def _read_first_approvals(vault: Vault, decision_id: str, agent_ids: Iterable[str]) -> dict[str, list[str]]:
-    """Return, by agent ID, each agent's first stored approval of a decision, in base64 and unverified."""
-    approval_paths = [paths.decision_approval(decision_id, agent_id, 1) for agent_id in agent_ids]
-    approvals = {}
-    for path, content in vault.read(approval_paths).items():
-        agent_id = path.split("/")[3]
-        approvals[agent_id] = [canonical.encode_base64(content)]
-    return approvals
 
 
 def _describe_key(target: Target, revision: Record) -> protocol.CoveredKey:

@@ -98,7 +98,7 @@ def _build_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[T
     share_finder = DecisionShares(vault) if purpose == "protect" else None
     for start in range(0, len(key_ids), _KEYS_PER_BATCH):
         valid, current = current_revisions.read_valid_and_current(vault, key_ids[start : start + _KEYS_PER_BATCH])
-        holds = decisions.read_holds(vault, current)
+        hold_counts = decisions.count_holds(vault, current)
         share_digests = share_finder.find(valid, current) if share_finder else {}
 
         for key_id, revisions in current.items():
@@ -109,7 +109,7 @@ def _build_targets(vault: Vault, key_ids: Sequence[str], purpose: str) -> list[T
                 digests = share_digests[key_id]
             else:
                 digests = tuple(sorted({revision.sealed_key for revision in revisions}))
-            targets.append(Target(key_id, revisions[-1].key_owner, digests, len(holds[key_id])))
+            targets.append(Target(key_id, revisions[-1].key_owner, digests, hold_counts[key_id]))
     return targets
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    ApprovalMismatch,
     ObjectNotFound,
     VaultForbidden,
 )
@@ -141,24 +140,8 @@ def _store_approvals(vault: Vault, key_id: str, freeze_id: str, signed: Mapping[
     refusals: list[VaultForbidden] = []
     for agent_id, encoded_approval in signed.items():
         try:
-            _store_approval(vault, key_id, freeze_id, agent_id, canonical.decode_base64(encoded_approval))
+            freezes.add_unfreeze_approval(vault, key_id, freeze_id, agent_id, canonical.decode_base64(encoded_approval))
         except VaultForbidden as error:
             refusals.append(error)
     if len(refusals) == len(signed):
         raise refusals[0]
-
-
-def _store_approval(vault: Vault, key_id: str, freeze_id: str, agent_id: str, envelope: bytes) -> None:
-    """Store a recovery agent's signed approval (``envelope``) to allow recovering an archived key that is blocked.
-
-    ``freeze_id`` is the digest of the records that block the recovery. Each agent's approvals are numbered, and this
-    one gets the first unused number.
-    """
-    for number in range(1, freezes.MAX_APPROVALS_PER_AGENT + 1):
-        created = vault.create({paths.unfreeze_approval(key_id, freeze_id, agent_id, number): envelope})
-        if created:
-            return
-    raise ApprovalMismatch(
-        f"the vault already has {freezes.MAX_APPROVALS_PER_AGENT} unfreeze approvals under this agent's name, none of "
-        "them valid; find out who wrote them"
-    )

@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controll
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import IssuerContext
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations
 
 

@@ -6,24 +6,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator
 from itertools import islice
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup, check_id
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, records, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RecordProblem, RevisionOrProblem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -116,10 +112,8 @@ def _iterate_archive_facts(vault: Vault, listing: Iterator[_RecordPaths]) -> Ite
     """
     while paths_by_key := dict(islice(listing, _KEYS)):
         revisions_by_key = records.read_revisions(vault, paths_by_key)
-        freezes_by_key = freezes.read_contents(vault, paths_by_key)
-        frozen = freeze_standing.evaluate_freezes(vault, freezes_by_key)
+        frozen, freeze_problems = freeze_standing.inspect(vault, revisions_by_key)
         registered = _find_registered(vault, paths_by_key)
-        freeze_problems = _find_freeze_problems(vault, freezes_by_key, revisions_by_key)
 
         for key_id, record_paths in paths_by_key.items():
             is_registered = None if registered is None else key_id in registered
@@ -236,60 +230,3 @@ def _describe_group(group: RecordedGroup) -> protocol.GroupFacts:
     """Return the name, threshold and agents of a recovery group, for the module's result."""
     agents = [protocol.AgentFacts(name=agent.name, agent_id=agent.agent_id) for agent in group.agents]
     return {"name": group.name, "threshold": group.threshold, "agents": agents}
-
-
-def _find_freeze_problems(
-    vault: Vault,
-    freezes_by_key: Mapping[str, Sequence[bytes]],
-    revisions_by_key: Mapping[str, Iterable[RevisionOrProblem]],
-) -> dict[str, list[RecordProblem]]:
-    """Return, by key ID, the invalid freezes (records that block a key's recovery) and invalid approvals to lift them.
-
-    These problems are only reported, and cause no task to fail.
-
-    Args:
-        freezes_by_key: Each key's unparsed freezes.
-        revisions_by_key: The revisions of each key's archive record, including invalid ones.
-    """
-    problems = {}
-    for key_id, contents in freezes_by_key.items():
-        if contents:
-            unreadable_freezes = list(_find_unreadable_freezes(key_id, contents))
-            invalid_approvals = list(_find_invalid_approvals(vault, key_id, contents, revisions_by_key[key_id]))
-            problems[key_id] = unreadable_freezes + invalid_approvals
-    return problems
-
-
-def _find_unreadable_freezes(key_id: str, contents: Iterable[bytes]) -> Iterator[RecordProblem]:
-    """Yield a problem for each stored block on a key's recovery (freeze) that cannot be parsed."""
-    for number, content in enumerate(contents, start=1):
-        freeze = freeze_format.parse(key_id, number, content)
-        if not freeze.is_readable:
-            yield RecordProblem(paths.freeze(key_id, freeze.number), freeze.reason)
-
-
-def _find_invalid_approvals(
-    vault: Vault, key_id: str, freeze_contents: Sequence[bytes], all_revisions: Iterable[RevisionOrProblem]
-) -> Iterator[RecordProblem]:
-    """Yield a problem for each invalid approval to lift the blocks on a key's recovery (``freeze_contents``).
-
-    An approval is invalid if it does not verify for a recovery agent in any revision of the key's archive record.
-    """
-    freeze_id = freeze_format.compute_freeze_id(key_id, freeze_contents)
-    agents = list(records.list_agents(records.list_valid(all_revisions)))
-    agent_ids_by_path = {}
-    for agent in agents:
-        for number in range(1, freezes.MAX_APPROVALS_PER_AGENT + 1):
-            agent_ids_by_path[paths.unfreeze_approval(key_id, freeze_id, agent.agent_id, number)] = agent.agent_id
-
-    try:
-        objects = vault.read(agent_ids_by_path)
-    except VaultForbidden:
-        return
-
-    for path, agent_id in agent_ids_by_path.items():
-        if path not in objects:
-            continue
-        poll = lift_statement.build_poll(key_id, freeze_id, {agent_id: [objects[path]]})
-        if not any(has_voted(agent, poll) for agent in agents):
-            yield RecordProblem(path, "is not a valid unfreeze approval of these freezes by this agent, and is ignored")

@@ -25,7 +25,7 @@ from typing import cast
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_compromise as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -37,7 +37,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
-    ca_notes,
     compromise_report,
     compromise_steps,
     host_keys,
@@ -49,8 +48,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure, resolve_owner
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    ca_notes,
     holders,
     holdings,
+    known_keys,
     owner_spellings,
     proven_keys,
     signing_register,
@@ -379,14 +380,8 @@ def _find_unknown_key_ids(
 
     These match nothing in the central archive, in the hosts' search results or in the given certificate.
     """
-    unknown = named_key_ids - survey.keys.keys()
-    unknown -= standing.find_banned(task.vault, named_key_ids)
-    unknown -= signing_register.find_registered(task.vault, named_key_ids)
-    if unknown:
-        certificates = given_certificates + key_notes.read_certificates(task.vault, unknown)
-        unknown -= {certificate.key_id for certificate in certificates}
-        unknown -= holders.select_replaced(KeyEvidence(task.vault, unknown))
-
+    unknown = known_keys.find_unknown(task.vault, survey.archives, named_key_ids)
+    unknown -= {certificate.key_id for certificate in given_certificates}
     for search in searches.values():
         unknown -= {key.key_id for key in search.keys}
     return unknown
@@ -498,12 +493,7 @@ def _collect_algorithms(
     task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], copies: FleetCopies
 ) -> set[str]:
     """Return the algorithms that the signing register, the archive, certificates and hosts show for these keys."""
-    algorithms = signing_register.read_claimed_algorithms(task.vault, key_ids)
-    for key_id in key_ids & survey.keys.keys():
-        algorithms.update(record.algorithm for record in survey.keys[key_id].key.revisions)
-    for certificate in key_notes.read_certificates(task.vault, key_ids):
-        public_key = identity.public_key_of_certificate(certificate.der)
-        algorithms.add(identity.read_algorithm_name(public_key))
+    algorithms = known_keys.list_algorithms(task.vault, survey.archives, key_ids)
     found = stolen_copies.list_in_use(copies) + stolen_copies.list_others(copies)
     return algorithms | {key.algorithm for key in found if key.algorithm}
 
@@ -583,19 +573,13 @@ def _write_report(
     # No run can verify these steps, so they do not fail it.
     manual_steps = compromise_report.list_steps_for_senders(survey, key_ids)
     ca_key_ids = revoked.ca_key_ids | signing_register.find_claimed_ca_keys(task.vault, key_ids)
-    manual_steps += compromise_report.list_steps_for_cas(ca_key_ids, _find_recertified(task, ca_key_ids))
+    manual_steps += compromise_report.list_steps_for_cas(
+        ca_key_ids, known_keys.find_recertified(task.vault, ca_key_ids)
+    )
     manual_steps += compromise_report.list_steps_for_trust(revoked)
     if unchecked and not remaining_steps:
         manual_steps.append(compromise_report.CHECK_BY_HAND)
     return _finish_report(task, sections, remaining_steps + manual_steps)
-
-
-def _find_recertified(task: ControllerTask[protocol.Options], key_ids: set[str]) -> set[str]:
-    """Return those of the stolen keys that a rotation has replaced with a key that has a certificate."""
-    rotations = KeyEvidence(task.vault, key_ids).replacements
-    certificates = key_notes.read_certificates(task.vault, {rotation.successor for rotation in rotations})
-    certified = {certificate.key_id for certificate in certificates}
-    return {rotation.key_id for rotation in rotations if rotation.successor in certified}
 
 
 def _finish_report(

@@ -232,11 +232,12 @@ def _destroy(
     states.update(dict.fromkeys(_find_disk_keys_in_use(task.vault, in_use), "in use"))
     approved = [target for target in page if states[target.key_id] == "destroyed"]
 
-    held = _find_held(task, approved)
+    held = decisions.find_protected_by_holds(task.vault, approved)
     if not task.check_mode and approved:  # 2
         keys_to_mark = [target.key_id for target in approved if target.key_id not in held]
         destroyed_archives.mark(task.vault, keys_to_mark, decision_id)
-        held = _find_held(task, approved)  # check again, because a hold may have been added before the mark existed
+        # Check again, because a hold may have been added before the mark existed.
+        held = decisions.find_protected_by_holds(task.vault, approved)
     for key_id in held:
         states[key_id] = "held"
 
@@ -289,15 +290,6 @@ def _list_object_paths(revisions_by_key: Mapping[str, Sequence[object]]) -> dict
             for path in stored_shares.include_layered_paths(records.list_object_paths(revision)):
                 key_id_by_path[path] = key_id
     return key_id_by_path
-
-
-def _find_held(task: ControllerTask[protocol.Options], targets: Sequence[Target]) -> set[str]:
-    """Return the IDs of the keys that have a legal hold, or have had one since their destruction was requested."""
-    key_ids = [target.key_id for target in targets]
-    hold_histories = decisions.read_holds(task.vault, key_ids)
-    held = {target.key_id for target in targets if len(hold_histories[target.key_id]) != target.holds}
-    held.update(decisions.find_held(task.vault, key_ids))
-    return held
 
 
 def _evaluate_target(target: Target, in_use: list[Record], poll: Poll) -> str:

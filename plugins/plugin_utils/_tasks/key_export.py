@@ -50,8 +50,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     explain_malformed_reply,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import delivered_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    delivered_certificates,
     freeze_standing,
     host_claims,
     records,

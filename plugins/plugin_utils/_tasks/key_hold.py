@@ -110,11 +110,11 @@ def _release_holds(task: ControllerTask[protocol.Options]) -> protocol.Result:
     for page in decisions.read_targets(task.vault, decision):
         held = decisions.find_held(task.vault, [target.key_id for target in page])
         in_use = current_revisions.read_current(task.vault, held)
-        hold_histories = decisions.read_holds(task.vault, held)
+        hold_counts = decisions.count_holds(task.vault, held)
         poll = decisions.read_poll(task.vault, decision_id, decision, in_use)
         for target in page:
             if target.key_id in held:
-                _require_release_approved(target, len(hold_histories[target.key_id]), in_use[target.key_id], poll)
+                _require_release_approved(target, hold_counts[target.key_id], in_use[target.key_id], poll)
 
         if held and not task.check_mode:
             task.log.write("lift_hold", "success", [(key_id, "") for key_id in held], f"decision {decision_id}")

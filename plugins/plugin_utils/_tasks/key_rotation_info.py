@@ -18,7 +18,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
@@ -32,7 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, short_ids
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_keys, location_notes, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     kept_predecessors,
     planned_keys,
@@ -111,12 +111,7 @@ def find_known_key_ids(task: _Task, reply: _InspectionReply, key_ids: Sequence[s
 
     unknown_ids = [key_id for key_id in key_ids if key_id not in known_ids]
     if unknown_ids and task.vault is not None:
-        key_ids_by_path = {}
-        for key_id in unknown_ids:
-            key_ids_by_path[paths.record(key_id, 1)] = key_id
-            key_ids_by_path[paths.signing_key(key_id)] = key_id
-        for path in task.vault.read(key_ids_by_path):
-            known_ids.add(key_ids_by_path[path])
+        known_ids |= known_keys.find_archived_or_registered(task.vault, unknown_ids)
     return {key_id: key_id in known_ids for key_id in key_ids}
 
 

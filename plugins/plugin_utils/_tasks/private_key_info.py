@@ -22,8 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import s
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import search_scope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people, slot_notes
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _DEFAULT_MAX_ROWS = 5000
@@ -92,12 +91,10 @@ def _list_waiting(task: ControllerTask[protocol.Options]) -> list[str]:
     """Return the paths of the files and pages that the vault lists as waiting on this host."""
     if task.vault is None:
         return []
-    people, _damaged = person_notes.read_all(task.vault)
+    deliveries, _damaged = people.list_open_deliveries(task.vault, [task.host])
     paths: list[str] = []
-    for person in people.values():
-        for delivery in person.deliveries:
-            if delivery.station == task.host:
-                paths += delivery.waiting
+    for _person, delivery in deliveries:
+        paths += delivery.waiting
     return paths
 
 

@@ -27,7 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     ca_lineages,
     revocation_notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes, known_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import ca_reports
@@ -80,7 +80,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         raise HostFailed({**result, "failed": True, "msg": message, "error_class": reply.relay})
 
     if task.params.get("offline") and not certificates:
-        copy = absent_cas.drop_banned(task.vault, absent_cas.parse_copy(task.host, task.params, reported_copy))
+        copy = known_cas.drop_banned(task.vault, absent_cas.parse_copy(task.host, task.params, reported_copy))
         task.show(absent_cas.describe_need(copy, task.inventory))
 
     return add_warnings(result, warnings)
@@ -117,7 +117,7 @@ def _handle_absence(task: ControllerTask[protocol.Options], failure: TaskResult)
     warnings = []
     if failure["error_class"] in absent_cas.KEY_ERRORS:
         reported = task.call(protocol.COPY, None).raw.get("ca_copy")
-        copy = absent_cas.drop_banned(task.vault, absent_cas.parse_copy(task.host, params, reported))
+        copy = known_cas.drop_banned(task.vault, absent_cas.parse_copy(task.host, params, reported))
         if not task.check_mode:
             warnings += absent_cas.keep_copy(task.vault, task.host, params, reported)
     if copy and absent_cas.has_expired(copy):

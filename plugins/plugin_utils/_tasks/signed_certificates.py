@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     revocation_notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import purpose_names, short_form
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -104,7 +104,7 @@ def _read_purpose_and_names(params: protocol.Options) -> tuple[list[str], list[s
 def _sign(task: ControllerTask[protocol.Options], csrs: Sequence[str]) -> TaskResult:
     warnings: list[str] = []
     purposes, names = _read_purpose_and_names(task.params)
-    has_notes = task.vault is not None and key_notes.has_revocations(task.vault)
+    has_notes = task.vault is not None and certificate_standing.has_revocations(task.vault)
     digest = None if has_notes else ""
     reply = revocation_notes.call_ca(  # 2
         lambda notes: task.call(protocol.SIGN, notes, requests=list(csrs), renewals=[], purpose=purposes, names=names),

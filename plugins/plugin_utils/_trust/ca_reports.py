@@ -23,8 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import h
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, new_ca_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies, observed_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_cas, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -141,7 +141,7 @@ def _ask(visit: Visit, result: TaskResult) -> CaReport:
 
 def _require_first_crl(copy: CaCopy, vault: Vault | None) -> None:
     """Raise StateError if a CA without a CRL has had one, since an empty CRL would undo its revocations."""
-    if vault and any(dates["next_update"] for dates in observed_cas.read_all(vault, [copy.id]).values()):
+    if vault and known_cas.has_had_crl(vault, copy.id):
         raise StateError(
             "its CRL is missing, although it has had one. Restore its records, or name them in its issuer; if they are "
             "lost, sign a new CRL with the module revoked_certificates"

@@ -17,6 +17,7 @@ from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
@@ -231,7 +232,7 @@ def test_the_next_run_compares_a_new_revocation_with_the_records(tmp_path: Path)
     run = rotate_after_revocations(fleet, fleet.names)
     with SqliteVault(str(fleet.vault_path)) as vault:
         key_notes.add_revocations(vault, {"f" * 64: "operator"})
-        digest = key_notes.compute_revocations_digest(vault)
+        digest = certificate_standing.compute_revocations_digest(vault)
     records = Records(None, fleet.root["certificate"], key_id(Path(fleet.root["key"])))
     assert records.has_new_notes(digest)
     measure(fleet, run)

@@ -1,21 +1,17 @@
 # Copyright: keyops.lifecycle contributors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Read from the vault when each recovery agent last proved that their keys decrypt their shares."""
+"""Store the recovery agents' proofs that their keys decrypt their shares. agent_standing.py evaluates them."""
 
 from __future__ import annotations
 
-import datetime
 from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-
-#: How long a passed proof remains valid.
-VALIDITY = datetime.timedelta(days=183)
 
 
 def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, Proof]:
@@ -42,6 +38,6 @@ def read_envelope(vault: Vault, proof: Proof, signing_certificate: bytes) -> byt
     return next(envelope for envelope in envelopes if proof in Proof.iter_verified([envelope], signing_certificate))
 
 
-def is_current(proof: Proof | None, now: datetime.datetime) -> bool:
-    """Return whether a recovery agent passed the test of decrypting their secret shares within the last 183 days."""
-    return proof is not None and not proof.failed and proof.created >= times.format_time(now - VALIDITY)
+def add(vault: Vault, agent_id: str, envelope: bytes) -> None:
+    """Store a recovery agent's signed result of a test of their shares."""
+    numbered.add(vault, paths.proof, {agent_id: lambda _number: envelope})

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ApprovalMismatch
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
@@ -86,3 +87,19 @@ def read_unfreeze_approvals(
         if path in objects:
             envelopes[key_id].setdefault(agent_id, []).append(objects[path])
     return envelopes
+
+
+def add_unfreeze_approval(vault: Vault, key_id: str, freeze_id: str, agent_id: str, envelope: bytes) -> None:
+    """Store a recovery agent's signed approval (``envelope``) to allow recovering an archived key that is blocked.
+
+    ``freeze_id`` is the digest of the records that block the recovery. Each agent's approvals are numbered, and this
+    one gets the first unused number.
+    """
+    for number in range(1, MAX_APPROVALS_PER_AGENT + 1):
+        created = vault.create({paths.unfreeze_approval(key_id, freeze_id, agent_id, number): envelope})
+        if created:
+            return
+    raise ApprovalMismatch(
+        f"the vault already has {MAX_APPROVALS_PER_AGENT} unfreeze approvals under this agent's name, none of "
+        "them valid; find out who wrote them"
+    )

@@ -254,20 +254,8 @@ def _read_replacement_notes(vault: Vault, note_paths: Iterable[str]) -> Iterator
         yield Replacement(note["key_id"], note["host"], note["key"], note["successor"], note["created"])
 
 
-def has_revocations(vault: Vault) -> bool:
-    """Return whether the vault notes any revocation."""
-    return bool(vault.list(paths.REVOKED, limit=1))
-
-
-def compute_revocations_digest(vault: Vault) -> str:
-    """Return a digest that changes with each new note of a revocation, or "" if there is none. No note is read."""
-    note_paths = sorted(paging.walk_paths(vault, paths.REVOKED))
-    return canonical.hash_bytes("\n".join(note_paths).encode()) if note_paths else ""
-
-
-def read_revoked_certificates(vault: Vault) -> list[bytes]:
-    """Return the DER of the stored certificates that the vault notes as revoked. No other certificate is read."""
-    digests = {path.removeprefix(paths.REVOKED) for path in paging.walk_paths(vault, paths.REVOKED)}
+def read_certificates_by_digest(vault: Vault, digests: Collection[str]) -> list[bytes]:
+    """Return the DER of the stored certificates with these digests. No other certificate is read."""
     if not digests:
         return []
     digest_parts = {digest[:_KEY_DIGITS] for digest in digests}

@@ -5,7 +5,7 @@
 """Note in the vault who owns each certified key, because the signing register does not say so.
 
 A departure can then find a signing key whose item has left the inventory. A key that belongs to its host, which is the
-default, needs no note until it has had another owner. The key ID is the host's claim: readers check who has proven it.
+default, needs no note until it has had another owner. The key ID is the host's claim: ownerships.py checks its proof.
 """
 
 from __future__ import annotations

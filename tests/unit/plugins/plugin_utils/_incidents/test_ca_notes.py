@@ -16,8 +16,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains, certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    ca_notes,
+    certificate_chains,
+    certificate_standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,

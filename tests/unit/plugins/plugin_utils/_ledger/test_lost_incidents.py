@@ -17,9 +17,9 @@ from rotation.removal_site import Site
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ca_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     alarms,
+    ca_notes,
     certificate_chains,
     certificate_standing,
     freeze_standing,

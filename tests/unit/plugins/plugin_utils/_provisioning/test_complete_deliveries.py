@@ -21,8 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import p
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import further_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import stray_secrets
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import delivered_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import delivered_certificates, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 

@@ -1,0 +1,48 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find the few archived keys that may be frozen, held, destroyed or written off, for a pass over all keys.
+
+One listing of each kind saves a look-up for each key. If the credential may not list a kind, every key may have it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+#: Returns those of the key IDs that must be looked up.
+KeyFilter = Callable[[Collection[str]], Collection[str]]
+
+
+@dataclass(frozen=True)
+class KeyMarks:
+    """A filter for each kind of note. The note of a key that passes may no longer be in effect."""
+
+    select_frozen: KeyFilter
+    select_held: KeyFilter
+    select_destroyed: KeyFilter
+    select_written_off: KeyFilter
+
+
+def read(vault: Vault) -> KeyMarks:
+    """List the four kinds of notes."""
+    return KeyMarks(
+        select_frozen=_build_filter(vault, paths.FREEZES),
+        select_held=_build_filter(vault, paths.HOLDS),
+        select_destroyed=_build_filter(vault, paths.DESTROYED),
+        select_written_off=_build_filter(vault, paths.WRITE_OFFS),
+    )
+
+
+def _build_filter(vault: Vault, prefix: str) -> KeyFilter:
+    try:
+        key_ids = frozenset(path.removeprefix(prefix).partition("/")[0] for path in vault.list(prefix))
+    except VaultForbidden:
+        return frozenset
+    return key_ids.intersection
