@@ -17,11 +17,11 @@ description:
 options:
   stdout:
     description: The output of C(sudo -l).
-    type: str
+    type: raw
     default: ""
   module_stderr:
     description: The error of the task that was to run that command.
-    type: str
+    type: raw
     default: ""
 extends_documentation_fragment:
   - keyops.lifecycle.attributes.info
@@ -46,8 +46,8 @@ error_class:
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    "stdout": {"type": "str", "default": ""},
-    "module_stderr": {"type": "str", "default": ""},
+    "stdout": {"type": "raw", "default": ""},
+    "module_stderr": {"type": "raw", "default": ""},
 }
 
 

@@ -17,7 +17,7 @@ description:
 options:
   cause:
     description: The error of the connection.
-    type: str
+    type: raw
     required: true
 extends_documentation_fragment:
   - keyops.lifecycle.attributes.info
@@ -42,7 +42,7 @@ error_class:
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
 
-ARGUMENT_SPEC = {"cause": {"type": "str", "required": True}}
+ARGUMENT_SPEC = {"cause": {"type": "raw", "required": True}}
 
 
 def main() -> None:

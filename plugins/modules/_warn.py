@@ -17,7 +17,7 @@ description:
 options:
   msg:
     description: The warning, without the host's name.
-    type: str
+    type: raw
     required: true
 extends_documentation_fragment:
   - keyops.lifecycle.attributes.info
@@ -42,7 +42,7 @@ error_class:
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
-    "msg": {"type": "str", "required": True},
+    "msg": {"type": "raw", "required": True},
 }
 
 

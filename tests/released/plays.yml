@@ -50,6 +50,61 @@ differences:
     - test: "tests/integration/rotation/test_serial.py::test_an_invalid_value_is_refused_in_the_first_play"
       fails_with: "assert (2, 2) == (2, 1)"
       adds: One task starts keyops_result before the first check.
+  "d78ad33":
+    - test: "tests/unit/roles/test_closing_summary.py::test_every_summary_after_a_failure_has_its_cause"
+      fails_with: "assert ([])"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_prepare_names_a_failed_argument_check"
+      fails_with: "FAILED (see above)"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_a_plain_failure_is_shown_unless_no_log_hides_it"
+      fails_with: "Unable to retrieve file contents"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_the_failure_before_the_summary_has_the_class_of_its_cause[archive]"
+      fails_with: "expected 2, got 1"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_the_failure_before_the_summary_has_the_class_of_its_cause[deliver]"
+      fails_with: "expected 2, got 1"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_the_failure_before_the_summary_has_the_class_of_its_cause[prepare]"
+      fails_with: "expected 2, got 1"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_the_failure_before_the_summary_has_the_class_of_its_cause[provision]"
+      fails_with: "expected 2, got 1"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_the_failure_before_the_summary_has_the_class_of_its_cause[recover]"
+      fails_with: "expected 2, got 1"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_the_failure_before_the_summary_has_the_class_of_its_cause[recover_data]"
+      fails_with: "expected 2, got 1"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_the_failure_before_the_summary_has_the_class_of_its_cause[request]"
+      fails_with: "expected 2, got 1"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_the_failure_before_the_summary_has_the_class_of_its_cause[restore_host]"
+      fails_with: "expected 2, got 1"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_closing_summary.py::test_the_failure_before_the_summary_has_the_class_of_its_cause[rotate]"
+      fails_with: "expected 2, got 1"
+      corrects: A rescue section repeated each failure, so that a host had two fatal lines.
+    - test: "tests/unit/roles/test_inventory_check.py::test_roles_check[people]"
+      fails_with: "assert False"
+      adds: The private plugin _fail.
+    - test: "tests/unit/roles/test_inventory_check.py::test_playbooks_check_or_run_a_role_that_does[agents]"
+      fails_with: "= checks("
+      adds: The private plugin _sample_hosts.
+    - test: "tests/unit/roles/test_inventory_check.py::test_playbooks_check_or_run_a_role_that_does[check_vault]"
+      fails_with: "= checks("
+      adds: The private plugin _check_wrapper.
+    - test: "tests/unit/roles/test_inventory_check.py::test_playbooks_check_or_run_a_role_that_does[compromise]"
+      fails_with: "= checks("
+      adds: The private plugin _sample_hosts.
+    - test: "tests/unit/roles/test_inventory_check.py::test_playbooks_check_or_run_a_role_that_does[import_keys]"
+      fails_with: "= checks("
+      adds: The private plugin _fail.
+    - test: "tests/unit/roles/test_inventory_check.py::test_playbooks_check_or_run_a_role_that_does[status]"
+      fails_with: "= checks("
+      adds: The private plugin _sample_hosts.
 
 # The files in tests/integration and tests/unit/roles that test through ansible-playbook.
 tests:

@@ -1,0 +1,33 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The private actions accept the output of other programs as it is."""
+
+from __future__ import annotations
+
+import pytest
+from simulation.player import modules
+from simulation.player.templating import Variables
+
+
+def run(action: str, **options: object) -> dict:
+    variables = Variables({"inventory_hostname": "a"})
+    return modules.run(modules.Call(None, f"keyops.lifecycle.{action}", options, variables, {}, False, None))
+
+
+@pytest.mark.parametrize(
+    ("action", "options", "message"),
+    [
+        ("_require_reachable", {"cause": "No route to host\r\n"}, "the host is unreachable: No route"),
+        ("_check_sudo", {"module_stderr": "sudo: sorry, you must have a tty to run sudo\n"}, "!requiretty"),
+        ("_fail", {"failures": [{"msg": " it broke\n", "error_class": "HostError"}]}, "it broke"),
+    ],
+)
+def test_an_error_may_end_with_a_line_break(action: str, options: dict, message: str) -> None:
+    result = run(action, **options)
+    assert result["error_class"] == "HostError" and message in result["msg"]
+
+
+def test_a_warning_names_its_host() -> None:
+    assert run("_warn", msg="pip has failed. ")["warnings"][-1] == "a: pip has failed. "
