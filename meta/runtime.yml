@@ -18,6 +18,14 @@ plugin_routing:
 action_groups:
   # Every module of the collection.
   all:
+    - _certify
+    - _people
+    - _provision
+    - _record_errand_failure
+    - _revoke
+    - _rotate
+    - _run_errand
+    - _serve
     - _host_needs
     - _check_sudo
     - _warn
@@ -95,6 +103,7 @@ action_groups:
     - vault_settings
   # The modules that take the option `vault`.
   vault:
+    - _run_errand
     - _people_keys
     - hsm_token
     - private_key

@@ -124,15 +124,13 @@
     - name: Update ca_file and crl_file
       ansible.builtin.include_role:
         name: keyops.lifecycle.services
-        tasks_from: trust.yml
+        tasks_from: update.yml
       vars:
-        __keyops_trust_caller: compromise
-        __keyops_rotation_round:
-          served: "{{ __keyops_trust.served | default([]) }}"
-        __keyops_items: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([], true) }}"
+        __keyops_distributes_after: compromise
+        __keyops_declared: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([], true) }}"
       when:
         - keyops_trusted_roots is defined
-        - __keyops_items | selectattr('ca_file', 'defined') | list != [] or __keyops_items | selectattr('crl_file', 'defined') | list != []
+        - __keyops_declared | selectattr('ca_file', 'defined') | list != [] or __keyops_declared | selectattr('crl_file', 'defined') | list != []
 
 - name: Finish
   hosts: localhost

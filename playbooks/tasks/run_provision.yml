@@ -5,4 +5,5 @@
 - name: Generate, archive and certify
   ansible.builtin.import_role:
     name: keyops.lifecycle.provision
+    tasks_from: keys.yml  # the playbook checks the inventory itself
     rolespec_validate: false  # it would cost a task per host; the modules validate the variables that they use

@@ -21,9 +21,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycl
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads, service_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_services import run
 
-#: The role services sets it to ``plan`` or ``update`` for the tasks that maintain ``ca_file`` and ``crl_file``.
-_TRUST_STEP = "__keyops_trust_step"
-
 
 class ActionModule(LifecycleAction):
     """Update copies of certificates, and report which services must reload their keys."""
@@ -35,8 +32,6 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         if not task.params["manage_services"]:
-            if _TRUST_STEP in self._variables:
-                return self._run_trust_step(task)
             return run(task)
         settling_time = task.params["settling_time"]
         service_reloads.check_settling_time(settling_time)
@@ -45,16 +40,6 @@ class ActionModule(LifecycleAction):
         if result.get("failed"):
             raise HostFailed(result)
         return result
-
-    def _run_trust_step(self, task: ControllerTask[Options]) -> TaskResult:
-        # Not at the top: most hosts have neither file.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import members
-
-        host = task.describe_host()
-        if not members.is_member(host, task.params["keys"]):
-            return {"changed": False, "results": []}
-        member = members.Member(host, task.params["keys"], self._templar, self._variables, task.transport == "local")
-        return member.plan() if self._variables[_TRUST_STEP] == "plan" else member.update()
 
     def _manage(self, name: str, state: str, is_query: bool) -> TaskResult:
         """Run the service manager, and show what it has changed."""

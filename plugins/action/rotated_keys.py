@@ -33,8 +33,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import dec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     rotation_peers,
-    rotation_results,
-    rotation_services,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rotated_keys
@@ -69,23 +67,14 @@ class ActionModule(LifecycleAction):
     _declared: Sequence[Declaration] = ()
 
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
-        """Rotate the keys. For the role, which sets ``previous``, also notify their services."""
+        """Rotate the keys, and add what the role and the other hosts need."""
         result = super().run(tmp, task_vars)
         if "progress" in result:
             progress = result["progress"]
             progress["names"].update(self._names)
             unknown_names.add_to_rows(progress["requests"]["waiting"], progress["names"])
             rotation_peers.announce(str(self._variables.get("inventory_hostname")), result)
-        if self._user_options.get("previous") is None:
-            return result
-        result = rotation_services.advance(
-            result,
-            self._user_options,
-            self._declared,
-            rotate=lambda options: self.run_action("keyops.lifecycle.rotated_keys", options, self._variables),
-            serve=lambda options: self.run_action("keyops.lifecycle.key_services", options, self._variables),
-        )
-        return rotation_results.cover_earlier_tasks(result, self._user_options["previous"])
+        return result
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         self._require_pipelining()

@@ -57,10 +57,8 @@ _value:
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_replies
 
 
@@ -88,18 +86,17 @@ def _plan_batches(hosts: Sequence[str], hostvars: Mapping[str, Any], host: str) 
     """Choose, for each CA that ``host`` has a pending CSR for, one of ``hosts`` to submit all their CSRs to that CA.
 
     Each entry has that host (``leader``), one ``certificate`` path of ``host``, and the CSRs to submit (``requests``).
-    The leader is the first host with a CSR for that CA, preferably one that has led before. Only its own result has the
+    The leader is the first host with a CSR for that CA. Only its own result has the
     CSRs, so only the leader reads the variables of all hosts.
     """
     peers = hosts if host in hosts else [host]  # a host that has failed is no longer in the play's batch
     rows_by_batch = {row["batch"]: row for row in hostvars[host]["__keyops_at_cas"]}
     batches = []
     for batch, row in rows_by_batch.items():
-        members = [host] if host in run_notes.read(f"own batch {batch}") else peers
-        leader = run_notes.find_host(f"CSRs {batch}", members, partial(_find_first, hostvars, batch))
+        leader = _find_first(hostvars, batch, peers)
         submitted = []
         if leader == host:
-            for name in members:
+            for name in peers:
                 submitted += _list_rows(hostvars[name], batch)
         csrs = list(dict.fromkeys(pending["request"] for pending in submitted))
         renewals = [pending["request"] for pending in submitted if pending.get("is_renewal")]

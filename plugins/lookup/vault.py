@@ -48,17 +48,13 @@ _raw:
   elements: dict
 """
 
-from collections.abc import Iterable
 from typing import Any
 
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, host_vaults, named_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import vault_selection
 
 
 class LookupModule(LookupBase):
@@ -69,7 +65,7 @@ class LookupModule(LookupBase):
         if len(terms) != 1:
             raise AnsibleLookupError("vault: name one duty, as in lookup('keyops.lifecycle.vault', 'archiver')")
         try:
-            vault = self._find_vault(terms[0], variables or {}, kwargs.get("hosts", ()))
+            vault = vault_selection.find(self._templar, variables or {}, terms[0], kwargs.get("hosts", ()))
         except OptionError as error:
             raise AnsibleLookupError(str(error)) from None
         if vault is not None:
@@ -77,55 +73,3 @@ class LookupModule(LookupBase):
         if "default" not in kwargs:
             raise AnsibleLookupError("keyops_vault is undefined; set it for the group all, or with -e")
         return [kwargs["default"]]
-
-    def _find_vault(self, duty: str, variables: dict[str, Any], hosts: Iterable[str]) -> object:
-        """Return the selected or the current host's vault, or else the one that ``hosts`` share, or None."""
-        if host_vaults.SELECTOR in variables and named_hosts.is_controller(variables.get("inventory_hostname")):
-            return self._find_selected_vault(duty, variables)
-        try:
-            vault = duty_logins.select(VariableScope(self._templar, variables), duty)
-        except OptionError:
-            # The implicit localhost gets the group all's value, but not the hosts' variables that it may use.
-            written = variables.get(duty_logins.VARIABLE)
-            hosts = [
-                host for host in hosts if read_host_variables(host, variables).get(duty_logins.VARIABLE) == written
-            ]
-            if not hosts:
-                raise
-            vault = None
-        if vault is not None:
-            return vault
-        return self._find_shared_vault(duty, variables, hosts)
-
-    def _find_selected_vault(self, duty: str, variables: dict[str, Any]) -> object:
-        """Return the vault of the host in ``keyops_vault_of``, with its separate login for the duty if it has one."""
-        host = str(VariableScope(self._templar, variables).read(host_vaults.SELECTOR))
-        hosts = variables["groups"]["all"]
-        if host not in hosts:
-            raise OptionError(f"{host_vaults.SELECTOR}: the inventory has no host {host!r}{suggest(host, hosts)}")
-        scope = VariableScope(self._templar, read_host_variables(host, variables))
-        if scope.read(duty_logins.VARIABLE) is None:
-            raise OptionError(f"{host_vaults.SELECTOR}: {host} has no keyops_vault; name a host that has one")
-
-        separate = duty_logins.SEPARATE_VARIABLES.get(duty)
-        if separate is None or scope.read(separate) is None:
-            return duty_logins.select(scope, duty)
-        if host_vaults.read_location(scope, separate) != host_vaults.read_location(scope):
-            raise OptionError(
-                f"{host_vaults.SELECTOR}: {separate} is not the vault of {host}; set it for that host, or with -e"
-            )
-        return duty_logins.read_separate_vault(scope, duty)
-
-    def _find_shared_vault(self, duty: str, variables: dict[str, Any], hosts: Iterable[str]) -> object:
-        """Return the vault of those hosts that have one, or None. Raise OptionError if they differ."""
-        shared_vault = None
-        for host in hosts:
-            vault = duty_logins.select(VariableScope(self._templar, read_host_variables(host, variables)), duty)
-            if shared_vault is None:
-                shared_vault = vault
-            elif vault not in (None, shared_vault):
-                raise OptionError(
-                    "the hosts have different values of keyops_vault. Add localhost to the inventory with the one to "
-                    "use, or set it with -e, or select a host's with -e keyops_vault_of=HOST"
-                )
-        return shared_vault

@@ -68,6 +68,16 @@ POLICY: ArgumentSpec = {"policy": {"type": "raw"}}
 
 STATE_DIR = {"state_dir": {"type": "path"}}
 
+ROUTINE_STEP: ArgumentSpec = {
+    **POLICY,
+    **STATE_DIR,
+    "inputs": {"type": "dict", "required": True, "no_log": True},
+    "resumes": {"type": "bool", "default": False},
+}
+
+#: Names one of a host's errands on the board.
+ASSIGNMENT: ArgumentSpec = {"routine": {"type": "str", "required": True}, "number": {"type": "int", "required": True}}
+
 SETTLING_TIME: ArgumentSpec = {"settling_time": {"type": "float", "default": 10}}
 
 #: A directory on the controller; see _approvals/request_files.py.

@@ -21,6 +21,7 @@ from plays.story import Scene
 from simulation.player.modules import load_action
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.step_action import CallingAction
 
 ROOT = Path(__file__).resolve().parents[2]
 ACTIONS = sorted(path.stem for path in ROOT.glob("plugins/action/*.py"))
@@ -73,7 +74,9 @@ def test_the_rows_are_the_declared_guards():
 def test_only_an_action_that_changes_no_key_takes_a_policy_without_a_check():
     with_option = {action for action in ACTIONS if "policy" in load_action(action).argument_spec}
     with_check = {action for action, _guard in _list_declared(guards.PolicyCheck)}
-    assert with_option - with_check == {"fleet_audit", "key_rotation_info"}
+    # These only pass the policy to the modules that they run.
+    calling = {action for action in ACTIONS if issubclass(load_action(action), CallingAction)}
+    assert with_option - with_check - calling == {"fleet_audit", "key_rotation_info"}
 
 
 def _assert_stopped(bench: Bench, action: str, attempt: Attempt, cause: str, **options: object) -> None:

@@ -107,6 +107,8 @@ SUBJECTS = [
     "_people",
     "_validation",
     "_tasks",
+    "_errands",
+    "_routines",
 ]
 MODULES = {path.stem for path in (PLUGINS / "modules").glob("*.py")}
 

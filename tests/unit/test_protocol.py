@@ -52,7 +52,8 @@ def check_members(declared, spec, path):
 @pytest.mark.parametrize("module", MODULES)
 def test_declared_options_match_the_argument_spec(module):
     spec = importlib.import_module(f"{PREFIX}.modules.{module}").ARGUMENT_SPEC
-    protocol = importlib.import_module(f"{PREFIX}.module_utils._protocol.{module}")
+    name = "routine_step" if spec == _options.ROUTINE_STEP else module
+    protocol = importlib.import_module(f"{PREFIX}.module_utils._protocol.{name}")
     check_members(protocol.Options, spec, module)
 
 

@@ -45,7 +45,7 @@ from ansible import context
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.inventory.manager import split_host_pattern
 from ansible.plugins.action import ActionBase
-from ansible.plugins.loader import filter_loader, lookup_loader, test_loader
+from ansible.plugins.loader import action_loader, filter_loader, lookup_loader, test_loader
 from ansible.plugins.lookup import inventory_hostnames
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
@@ -62,6 +62,8 @@ _START_OF_MAIN = b"\nif __name__ == "
 _LOOKUPS = (
     "ansible.builtin.varnames",
     "ansible.builtin.vars",
+    "keyops.lifecycle._errands",
+    "keyops.lifecycle._has_posted",
     "keyops.lifecycle.declared_keys",
     "keyops.lifecycle.vault",
 )
@@ -149,17 +151,20 @@ class ModuleRunner(ActionBase):
         return host_output.read_facts(self._raw_output)
 
     @_sync_points.afterwards()
-    def run_action(self, name: str, options: dict[str, Any], task_vars: dict[str, Any]) -> TaskResult:
+    def run_action(
+        self,
+        name: str,
+        options: dict[str, Any],
+        task_vars: dict[str, Any],
+        configure: Callable[[Any], None] | None = None,
+    ) -> TaskResult:
         """Run another action within this task, with the play's ``module_defaults`` for it, and return its result.
 
         Only an unreachable host raises an exception. Neither Ansible nor a callback sees the options or the result.
+        ``configure`` gets the action before it runs.
         """
         task = self._task.copy()
         task.action = name
-        task.args = {}
-        for defaults in self._task.module_defaults or ():
-            task.args.update(self._templar.template(defaults.get(name, {})))
-        task.args.update(options)
         action = self._shared_loader_obj.action_loader.get(
             name,
             task=task,
@@ -169,6 +174,13 @@ class ModuleRunner(ActionBase):
             templar=self._templar,
             shared_loader_obj=self._shared_loader_obj,
         )
+        task.args = {}
+        for entry in (*_list_action_groups(name, action), name):
+            for defaults in self._task.module_defaults or ():
+                task.args.update(self._templar.template(defaults.get(entry, {})))
+        task.args.update(options)
+        if configure:
+            configure(action)
         try:
             result = dict(action.run(task_vars=task_vars))
         except AnsibleConnectionFailure:
@@ -334,6 +346,14 @@ class ModuleRunner(ActionBase):
         return module_style == "new"
 
 
+def _list_action_groups(name: str, action: Any) -> list[str]:
+    """Return the entries of ``module_defaults`` for the groups of this collection that have an action."""
+    if not name.startswith("keyops.lifecycle."):
+        return []
+    groups = ["all", "vault"] if "vault" in action.argument_spec else ["all"]
+    return [f"group/keyops.lifecycle.{group}" for group in groups]
+
+
 def _add_importer(built: tuple[Any, ...]) -> tuple[Any, ...]:
     """Return the result of ``_configure_module`` with the faster importer in its script."""
     if dataclasses.is_dataclass(built[0]):  # since ansible-core 2.19
@@ -367,6 +387,13 @@ def load_template_plugins() -> None:
     test_loader.get("keyops.lifecycle.archivable")
     for name in _LOOKUPS:
         lookup_loader.get(name, class_only=True)
+
+
+@functools.cache
+def load_actions(names: tuple[str, ...]) -> None:
+    """Load actions of this collection that no task names, so that not each worker has to."""
+    for name in names:
+        action_loader.get(f"keyops.lifecycle.{name}", class_only=True)
 
 
 def require_evaluated(options: Mapping[str, Any]) -> None:

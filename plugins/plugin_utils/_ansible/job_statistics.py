@@ -34,7 +34,12 @@ DISKS = "keyops.lifecycle.disk_keys"
 GENERATE = "keyops.lifecycle.private_key"
 AUDIT = "keyops.lifecycle.fleet_audit"
 LOG = "keyops.lifecycle.lifecycle_log_info"
-PEOPLE = "keyops.lifecycle.people_keys"
+PEOPLE = "keyops.lifecycle._people_keys"
+_MODULES_OF_ROUTINES = {
+    "keyops.lifecycle._provision": PROVISION,
+    "keyops.lifecycle._rotate": ROTATE,
+    "keyops.lifecycle._people": PEOPLE,
+}
 #: The totals of a station that are counted.
 _PEOPLE_COUNTS = ("listed", "changed", "failed")
 #: The audit's finding for a lost key. Its ID is stable.
@@ -89,8 +94,7 @@ class Statistics:
                 self._record_rotation(host, task_result, check_mode)
             elif action == AUDIT:
                 self._record_audit(task_result)
-            # The roles clear ``failed`` for a lost key, and fail the host in a later task.
-            elif task_result.get("failed") or task_result.get("error_class") == KeyLost.__name__:
+            elif _has_failed(task_result):
                 self._update_failed_keys(host, _list_failed_keys(action, task_result))
         return True
 
@@ -132,7 +136,7 @@ class Statistics:
 
         Return False, and count nothing, unless the module ``action`` archives keys or verifies the event log.
         """
-        if action not in (ARCHIVE, PROVISION, DISKS, LOG):
+        if action not in (ARCHIVE, PROVISION, DISKS, LOG) or result.get("is_resumed"):  # an earlier step had its rows
             return False
         rows = result.get("results")
         items = rows if isinstance(rows, list) else []
@@ -194,8 +198,13 @@ class Statistics:
 
 
 def name_counted_module(action: str) -> str:
-    """Return the name under which a task's results count: a private module ``_NAME`` counts as ``NAME``."""
-    return action.replace("keyops.lifecycle._", "keyops.lifecycle.")
+    """Return the name under which a task's results count. A routine's step returns those of its main module."""
+    return _MODULES_OF_ROUTINES.get(action, action)
+
+
+def _has_failed(result: Mapping[str, Any]) -> bool:
+    """Return whether a task has failed, or a later one will fail for its result, as for a lost key."""
+    return bool(result.get("failed") or result.get("fails_later") or result.get("error_class") == KeyLost.__name__)
 
 
 def _list_rows(result: Mapping[str, Any], member: str = "results") -> list[Mapping[str, Any]]:

@@ -28,7 +28,7 @@ import getpass
 import json
 import os
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
@@ -108,8 +108,6 @@ if TYPE_CHECKING:
 
 #: What a call raises if its host does not answer.
 HostUnreachable = AnsibleConnectionFailure
-#: A role sets this variable for a task whose message it passes on, so that an unreachable host has a remedy too.
-_FAILS_IF_UNREACHABLE = "__keyops_fails_if_unreachable"
 
 _imports = worker_imports.WorkerImports([*worker_imports.list_modules(), *LATE_IMPORTS])
 
@@ -184,6 +182,11 @@ class LifecycleAction(ModuleRunner):
     #: The options that are paths on the controller. The entry file receives them as absolute paths.
     path_options: ClassVar[tuple[str, ...]] = ()
 
+    #: An action that runs this one may have it call another function than that of its entry file.
+    entry: Callable[[ControllerTask[Any]], TaskResult] | None = None
+    #: Whether a failure is noted as the cause of the host's.
+    notes_failure = True
+
     #: The play's variables.
     _variables: dict[str, Any]
     #: The options as the user gave them. The task itself keeps only a masked copy.
@@ -222,7 +225,7 @@ class LifecycleAction(ModuleRunner):
         self._user_options = self._take_and_mask_options(self._mask)
         super().run(tmp, task_vars)
         result = self._run_and_catch_errors()
-        if result.get("failed") and not (self._hides_result or self._ignores_failure):
+        if result.get("failed") and self.notes_failure and not (self._hides_result or self._ignores_failure):
             is_for_all = self._runs_once and self._is_in_lockstep()
             host = failure_notes.ALL_HOSTS if is_for_all else str(self._variables.get("inventory_hostname"))
             failure_notes.add(self._variables, host, result)
@@ -238,7 +241,8 @@ class LifecycleAction(ModuleRunner):
                 if self._requires_connection:
                     self._require_pipelining()
                 self._lock_shared_hsms(resources)
-                return self._finish(self._run_entry_file(self._build_controller_task(resources)))
+                run_entry = self.entry or self._run_entry_file
+                return self._finish(run_entry(self._build_controller_task(resources)))
         except HostFailed as error:
             return self._finish(self._add_failure_context(error.result))
         except KeyopsError as error:
@@ -409,7 +413,7 @@ class LifecycleAction(ModuleRunner):
         try:
             result = run_logins.call(self._get_target_host(), self._shared_keys, [arguments, relay], send)
         except AnsibleConnectionFailure as error:
-            if not (self.fails_if_unreachable or self._variables.get(_FAILS_IF_UNREACHABLE)):
+            if not self.fails_if_unreachable:
                 raise
             result = {"msg": self._explain_unreachable(error), "error_class": "HostError"}
         host_remedies.offer_again(result.pop("remedies", None))

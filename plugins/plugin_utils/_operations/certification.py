@@ -48,7 +48,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import EXTENDED_KEY_USAGES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostReply,
     explain_malformed_reply,
@@ -524,8 +523,6 @@ def _build_outcome(host: ManagedHost, plans: Sequence[CertificatePlan], task_war
         rows.append(row)
         if plan.needs_issuer and not host.check_mode:
             batch = registry.load(plan.issuer).compute_batch_id(batch_scope)
-            if batch and not host.lockstep:  # so that ca_batches does not look for other hosts in it
-                run_notes.add(f"own batch {batch}", host.name)
             issued_path = issued_files.build_path(plan.item)
             waiting.append({**row, "batch": batch, "issued_path": issued_path, "is_renewal": plan.is_renewal})
         if row["changed"]:

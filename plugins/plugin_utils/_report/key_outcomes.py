@@ -28,9 +28,14 @@ _DISK_ACTIONS = {
 _DISK_PROBLEMS = {"stale": "STALE", "unprotected": "NOT protected", "not_checked": "NOT checked"}
 #: By outcome of rotated_keys, why a key was not rotated although nothing has failed.
 _CAUSES = {"waiting": "its successor waits for a certificate", "overtaken": "another run has taken over"}
+#: By step, the results that report on services.
+_SERVICE_RESULTS = {
+    "provision": ("__keyops_provisioned",),
+    "rotate": ("keyops_rotation", "__keyops_served"),
+    "recover": ("__keyops_served",),
+}
 #: By step, the results whose failure its reader can miss: those of helper tasks, and those that a role fails for later.
 _OTHER_RESULTS = {
-    "provision": ("__keyops_provisioned", "__keyops_initialized_tokens", "__keyops_missing_cas"),
     "archive": ("__keyops_archived",),
     "deliver": ("__keyops_exported",),
     "request": ("__keyops_selected", "__keyops_requester_found", "__keyops_requester_certified"),
@@ -123,33 +128,33 @@ def _read_other_failures(variables: Mapping[str, Any], steps: Sequence[str]) -> 
 
 
 def _read_late_provision_failures(variables: Mapping[str, Any]) -> Iterator[Outcome]:
-    """Yield the failures of the issuers and services that the role provision calls after its main task."""
-    waiting = variables.get("__keyops_provisioned", {}).get("certified", {}).get("waiting", ())
-    problems = variables.get("__keyops_certify_problems", {})
-    for row in waiting:
-        if row["key"] in problems:
-            key = row.get("declared_key", row["key"])
-            yield Outcome({"key": key}, "FAILED", True, {"class": "", "message": problems[row["key"]]})
-
-    errors = variables.get("__keyops_services", {}).get("notification", {}).get("errors", {})
-    for key, error in errors.items():
+    """Yield the lost keys of the role provision, and the failures of its issuers and services."""
+    result = variables.get("__keyops_provisioned", {})
+    yield from map(_describe_failure, result.get("lost", ()))
+    for key, message in result.get("uncertified", {}).items():
+        yield Outcome({"key": key}, "FAILED", True, {"class": "", "message": message})
+    for key, error in result.get("services", {}).get("errors", {}).items():
         yield Outcome({"key": key}, f"NOT confirmed in service ({error['class']})", True, error)
-    if not errors:
-        yield from _read_failure(variables, "__keyops_services")
+
+
+def _list_service_reports(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Mapping[str, Any]]:
+    """Yield the member ``services`` of each result of these steps."""
+    for step in steps:
+        for name in _SERVICE_RESULTS.get(step, ()):
+            yield variables.get(name, {}).get("services", {})
 
 
 def _read_trust_files(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Outcome]:
     """Yield each ``ca_file`` and ``crl_file`` that was written."""
-    if {"provision", "rotate"}.intersection(steps):
-        for row in _list_rows(variables, "__keyops_trust"):
-            yield from (Outcome({"key": path}, "updated") for path in row["written"])
+    for report in _list_service_reports(variables, steps):
+        yield from (Outcome({"key": path}, "updated") for path in report.get("trust_files", ()))
 
 
 def _read_services(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Outcome]:
     """Yield the services that were not notified of their keys."""
     reasons = {}
-    if {"provision", "rotate", "recover"}.intersection(steps):
-        reasons.update(variables.get("__keyops_services", {}).get("notification", {}).get("not_notified", {}))
+    for report in _list_service_reports(variables, steps):
+        reasons.update(report.get("not_notified", {}))
     if "rotate" in steps:
         reasons.update(variables.get("keyops_rotation", {}).get("not_notified", {}))
     for key, services in reasons.items():
@@ -184,31 +189,22 @@ def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator
 
 def _read_provision_steps(variables: Mapping[str, Any]) -> Iterator[Outcome]:
     """Yield run summary entries on generating, archiving and certifying keys, from a host's registered results."""
+    result = variables.get("__keyops_provisioned", {})
     yield from _read_failure(variables, "__keyops_provisioned")
+    yield from map(_describe_failure, result.get("failures", ()))
+    certificate_rows = _list_rows(result, "certified")
+    certified = {row["key"] for row in certificate_rows if row["changed"]}
+    only_certified = certified.intersection(result.get("only_new_certificates", ()))
     for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
-        for outcome in _read_result(variables.get("__keyops_provisioned", {}), part, verb):
-            if outcome.text != "archived" or not _has_only_new_certificate(variables, outcome.row["key"]):
+        for outcome in _read_result(result, part, verb):
+            if outcome.text != "archived" or outcome.row["key"] not in only_certified:
                 yield outcome
-    yield from _read_disks(variables.get("__keyops_provisioned", {}).get("disks", ()))
-    for key in variables.get("__keyops_provisioned", {}).get("without_request", ()):
+    yield from _read_disks(result.get("disks", ()))
+    for key in result.get("without_request", ()):
         yield Outcome({"key": key}, "NOT certified (it has no request; move subject into request)", True)
-    certified = _find_certified(variables, "__keyops_provisioned")
-    for found in _list_rows(variables, "__keyops_ca_files"):
-        if not found.get("stat", {}).get("exists"):
-            certified.difference_update(found["__keyops_unchecked_ca"]["needed_by"])
-    for row in _list_rows(variables.get("__keyops_provisioned", {}), "certified"):
+    for row in certificate_rows:
         if row["problem"]:
-            done = row["key"] in certified
-            yield Outcome(row, "certified" if done else "NOT certified", not done)
-
-
-def _has_only_new_certificate(variables: Mapping[str, Any], key: str) -> bool:
-    """Return whether provision has certified a key, and has changed nothing else in its existing archive record."""
-    diffs = variables["__keyops_provisioned"].get("diff", ())
-    before = [diff["before"] for diff in diffs if diff.get("before_header") == f"{key} (archive)"]
-    if not before or any(state.get("outdated") != ["certificates"] for state in before):
-        return False
-    return key in _find_certified(variables, "__keyops_provisioned")
+            yield Outcome(row, "certified" if row["changed"] else "NOT certified", not row["changed"])
 
 
 def _read_archive(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
@@ -226,21 +222,6 @@ def _read_disks(rows: Iterable[Mapping[str, Any]]) -> Iterator[Outcome]:
             yield Outcome(row, _DISK_PROBLEMS[row["state"]], True, row["error"])
         elif row["error"]:
             yield Outcome(row, f"FAILED ({row['error']['class']})", True, row["error"])
-
-
-def _find_certified(variables: Mapping[str, Any], name: str) -> set[str]:
-    """Return the paths or URIs of the keys that received a certificate in this playbook run.
-
-    ``name`` is the variable, among the host's ``variables``, with the result of the module provisioned_keys. Keys whose
-    CSR was still pending in that result count if the role certify has obtained their certificates since.
-    """
-    result = variables.get(name, {}).get("certified", {})
-    certified = {row["key"] for row in result.get("results") or () if row["changed"]}
-    obtained = set(variables.get("__keyops_certified", ()))
-    for row in result.get("waiting", ()):
-        if row["key"] in obtained:
-            certified.add(row.get("declared_key", row["key"]))  # a staged key waits under another path
-    return certified
 
 
 def _read_rotate(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:

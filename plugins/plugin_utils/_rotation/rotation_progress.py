@@ -114,8 +114,6 @@ class Progress:
         errors: By subject, the problems that are no single key's.
         outdated: The keys whose services or copies were out of date when the run began, until the role is told.
         crls: Whether a task must renew the CRL of a CA on a token or another host.
-        crl_group: The name for the hosts with the same CAs, until it is decided who runs those tasks (crl_hosts.py).
-        crl_host: The host that runs them instead of this one.
         disks: The rows of disk_keys, once it has run.
         shared: For each key on a shared HSM, the ID of the successor that this host is ready for; or empty. Check mode
             generates none, so there it is the ID of the key itself.
@@ -125,7 +123,6 @@ class Progress:
         dependants: By reference, the keys whose issuer is a CA on a host.
         ca_level: The present pass over those keys (ca_passes.py); 0 until their CAs have been asked.
         reopened: The keys with which this task starts such a pass.
-        has_changed: Whether a task of the run has changed anything. The role registers only the last result.
         instructions: What the operator must do for each successor that the run has left waiting.
     """
 
@@ -144,8 +141,6 @@ class Progress:
     errors: dict[str, ErrorRow] = field(default_factory=dict)
     outdated: list[str] = field(default_factory=list)
     crls: bool = False
-    crl_group: str = ""
-    crl_host: str | None = None
     disks: list[disk_keys.Row] | None = None
     shared: dict[str, str] = field(default_factory=dict)
     shared_pass: int = FIRST_PASS
@@ -154,7 +149,6 @@ class Progress:
     dependants: dict[str, Dependant] = field(default_factory=dict)
     ca_level: int = 0
     reopened: list[str] = field(default_factory=list)
-    has_changed: bool = False
     instructions: list[str] = field(default_factory=list)
     requests: Requests = field(default_factory=Requests)
 

@@ -6,8 +6,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
@@ -146,16 +144,6 @@ def build_changes(state: RotationState) -> TaskResult:
     return {"changed": state.changed, "diff": state.diff, "warnings": list(dict.fromkeys(warnings))}
 
 
-def cover_earlier_tasks(result: TaskResult, previous: object) -> TaskResult:
-    """Return a result that is changed if any task of the run was. ``previous`` is that option, unvalidated."""
-    earlier = previous.get("progress") if isinstance(previous, Mapping) else None
-    had_changed = isinstance(earlier, Mapping) and bool(earlier.get("has_changed"))
-    covering = {**result, "changed": had_changed or bool(result.get("changed"))}
-    if "progress" in result:
-        covering["progress"] = {**result["progress"], "has_changed": covering["changed"]}
-    return covering
-
-
 def _list_expiry_times(progress: Progress) -> dict[str, str | None]:
     """Return when the keys' certificates expire. A new one counts only once no service can still have the old one."""
     expiry_times = {row["key"]: row["not_after"] for row in progress.results}
@@ -205,7 +193,7 @@ def build_result(state: RotationState) -> TaskResult:
         errors[state.host.name] = build_error_row(OptionError(message))
     has_cards = bool(state.params["exports"] and result["switched"])
     has_sharers = bool(progress.shared) and state.params["previous"] is not None  # they read the progress
-    awaits_cas = bool(progress.crls or progress.crl_host or progress.dependants)
+    awaits_cas = bool(progress.crls or progress.dependants)
     if needs_role or awaits_cas or has_cards or has_sharers or errors:
         result["progress"] = progress.dump()
     if errors:

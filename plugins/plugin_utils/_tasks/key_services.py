@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Collection, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
@@ -43,6 +43,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.ser
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_states import State
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+if TYPE_CHECKING:
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import members
 
 _Task = ControllerTask[protocol.Options]
 
@@ -71,6 +74,17 @@ def run(task: _Task) -> TaskResult:
     if notification["errors"]:
         raise HostFailed({**result, **Failure.of_keys(notification["errors"]).build_result()})
     return result
+
+
+def run_as_member(membership: members.Membership, step: members.TrustStep, task: _Task) -> TaskResult:
+    """Take one step in the update of ``ca_file`` and ``crl_file``, if the host has any and is in service."""
+    # Not at the top: most hosts have neither file.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import members
+
+    host = task.describe_host()
+    if not members.is_member(host, task.params["keys"]):
+        return {"changed": False, "results": []}
+    return step(members.Member(host, task.params["keys"], membership, task.transport == "local"))
 
 
 def _select_items(task: _Task, keys: Collection[str]) -> list[protocol.KeyItem]:

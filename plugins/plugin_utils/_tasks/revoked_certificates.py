@@ -6,11 +6,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
@@ -19,9 +19,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_ce
     build_row,
     read_certificates,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths, validation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory, InventoryCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     absent_cas,
     ca_lineages,
@@ -136,22 +138,28 @@ def _handle_absence(task: ControllerTask[protocol.Options], failure: TaskResult)
 
 
 def report_to_members(
-    task: ControllerTask[protocol.Options],
-    ca: InventoryCa,
-    topic: str,
-    read_secrets: Callable[[], dict[str, Any]] | None,
+    play: PlayAccess, ca: InventoryCa, renews: bool, task: ControllerTask[protocol.Options]
 ) -> TaskResult:
-    """Note a CA's certificates and CRLs for its members. With ``read_secrets``, first sign the CRLs that are due."""
+    """Return a CA's certificates and CRLs for its members. With ``renews``, first sign the CRLs that are due."""
 
     def read() -> CaCopy:
         reply = task.call(protocol.COPY, None, offline=True)  # the copy of an online CA would have only its dates
         return absent_cas.parse_copy(task.host, task.params, reply.raw.get("ca_copy"))
 
-    def renew(secrets: Callable[[], dict[str, Any]]) -> TaskResult:
-        result = run(replace(task, send=partial(task.send, **secrets()), show=lambda _line: None))
+    def renew() -> TaskResult:
+        send = partial(task.send, **_read_secrets(play, ca))
+        result = run(replace(task, send=send, show=lambda _line: None))
         if task.check_mode or not result.get("changed"):
             return result
         return add_warnings(result, _update_online_copy(task))
 
-    renewal = partial(renew, read_secrets) if read_secrets else None
-    return ca_reports.gather(ca_reports.Visit(ca, task.vault, task.check_mode, read, renewal), topic)
+    return ca_reports.gather(ca_reports.Visit(ca, task.vault, task.check_mode, read, renew if renews else None))
+
+
+def _read_secrets(play: PlayAccess, ca: InventoryCa) -> dict[str, Any]:
+    """Return the validated options that open a CA's key, which may be in another host's variables."""
+    secrets = CaInventory(play.templar, play.variables, is_local=False).read_secrets(ca)
+    params, _warnings = validation.read({name: _options.CA[name] for name in secrets}, secrets)
+    if not ca.host:
+        params["key"] = controller_paths.resolve(params["key"])
+    return params

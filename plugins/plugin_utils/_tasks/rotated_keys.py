@@ -54,7 +54,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
     absent_tokens,
     ca_passes,
-    crl_hosts,
     kept_predecessors,
     offline_cas,
     rotation_observations,
@@ -110,7 +109,6 @@ def run(task: _Task, peers: Peers | None = None, declared: Sequence[Declaration]
 
     state.warnings += rotation_observations.record(state)
     state.warnings += provisioned_keys.compare_addresses(task, state.items.rotated.values())
-    crl_hosts.share_tasks(state, peers)
     result = rotation_results.build_result(state)
     # The playbook compromise updates these files itself, after its revocations.
     if not task.params["compromised"] and any(item.has_trust_files for item in declared):

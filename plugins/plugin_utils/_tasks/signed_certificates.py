@@ -11,17 +11,24 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, PolicyRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileMissing,
+    FormatError,
+    OptionError,
+    PolicyRefused,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import declared_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
     HostFailed,
     add_warnings,
     explain_malformed_reply,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     absent_cas,
     client_limits,
@@ -40,6 +47,21 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     except HostFailed as error:
         error.result = absent_cas.explain_failure(error.result, task.params)
         raise
+
+
+def run_at_declared_ca(play: PlayAccess, task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Issue certificates with a CA that the run should have created by now, and explain why if it has not."""
+    try:
+        return run(task)
+    except HostFailed as error:
+        certificate = task.params["certificate"]
+        if error.result.get("error_class") != FileMissing.__name__ or certificate not in str(error.result.get("msg")):
+            raise
+        cas = declared_cas.DeclaredCas(play.templar, play.variables, task.transport == "local", task.lockstep)
+        cause = cas.explain_missing(declared_cas.build_address(task.host, task.params["key"]))
+        if cause is None:
+            raise
+        raise FileMissing(f"the CA certificate {certificate} does not exist: {cause}") from error
 
 
 def _issue(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -2,13 +2,13 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Ask a CA for its certificates and CRLs, and share the answer with all members in the run."""
+"""Ask a CA for its certificates and CRLs, on behalf of all its members."""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, field
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -16,10 +16,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyopsError,
     StateError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import attach, offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_remedies, run_logins, run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_remedies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, new_ca_keys
@@ -27,9 +26,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import kn
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-
-#: The variable of the task that asks a CA. It has an entry of the plan's ``visits``.
-VISIT = "__keyops_ca_visit"
 
 
 @dataclass
@@ -67,34 +63,15 @@ class Visit:
     renew: Callable[[], TaskResult] | None
 
 
-def claim(topic: str, lockstep: bool) -> bool:
-    """Return whether the caller must ask a CA. Without lockstep, it cannot wait for another host's answer."""
-    if not lockstep:
-        return not run_notes.read(topic)
-    with run_logins.get_memory().locked(canonical.hash_bytes(topic.encode())):
-        if run_notes.read(f"claim {topic}"):
-            return False
-        run_notes.add(f"claim {topic}", "claimed")
-    return True
+def load(reported: Mapping[str, Any]) -> CaReport:
+    """Return the ``report`` in a result of ``gather``, which another process has built."""
+    fields = dict(reported)
+    host_remedies.offer_again(fields.pop("remedies", None))
+    return CaReport(**fields)
 
 
-def read(topic: str) -> CaReport:
-    """Return the answer that a host has noted."""
-    noted = run_notes.read(topic)
-    if noted:
-        members = json.loads(noted.pop())
-        host_remedies.offer_again(members.pop("remedies", None))  # another process has offered them
-        return CaReport(**members)
-    if run_logins.get_memory().has_lost_note:
-        remedy = offer("free some space there and run again", "free_space")
-        message = f"its answer could not be kept in the controller's temporary directory; {remedy}"
-    else:
-        message = f"the task that asks it has failed; {offer('correct the error above, and run again', 'repeat')}"
-    return CaReport(problem={"class": StateError.__name__, "message": message})
-
-
-def gather(visit: Visit, topic: str) -> TaskResult:
-    """Ask a CA, note its report, and return the task's result. Each member reports a problem for itself."""
+def gather(visit: Visit) -> TaskResult:
+    """Ask a CA, and return a result with its ``report``. Each member reports a problem for itself."""
     result: TaskResult = {"changed": False, "results": [], "warnings": []}
     ca = visit.ca
     if visit.vault and ca.host and standing.find_out_of_service(visit.vault, [ca.host]):
@@ -106,7 +83,7 @@ def gather(visit: Visit, topic: str) -> TaskResult:
             report = _ask(visit, result)
         except KeyopsError as error:
             report = _report_absence(visit, Failure.of_error(error).build_row())
-    run_notes.add(topic, json.dumps(attach(asdict(report))))
+    result["report"] = attach(asdict(report))
     return result
 
 

@@ -2,60 +2,68 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep the ``ca_file`` and ``crl_file`` of one host current, in three tasks of the role services.
+"""Keep the ``ca_file`` and ``crl_file`` of one host current.
 
-1. ``plan`` lists the CAs that this host must ask. Each CA is asked by one member, for all.
-2. A delegated task asks them (ca_reports.py).
-3. ``update`` sends the answers to the host, which verifies the CRLs and writes the files.
+1. ``plan`` lists the CAs whose reports the host needs.
+2. An errand asks each CA once, for all its members (ca_reports.py).
+3. ``update`` sends the reports to the host, which verifies the CRLs and writes the files.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import asdict
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import asdict, dataclass
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ca_inventory, run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ca_inventory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory, InventoryCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import ca_reports, trust_lists, trust_requests
 
-#: The variable in which the role registers the result of ``update``.
-_RESULT = "__keyops_trust"
-#: The role that is running: provision, rotate, or the playbook compromise.
-_CALLER = "__keyops_trust_caller"
+
+@dataclass(frozen=True)
+class Membership:
+    """The run in which a host updates its files.
+
+    Attributes:
+        caller: What the run does: ``provision``, ``rotate`` or ``compromise``.
+        scope: The members with the same text share the CAs' reports.
+        replaced_keys: The keys to which a rotation has given new certificates, or would have in check mode.
+    """
+
+    play: PlayAccess
+    caller: str
+    scope: str
+    replaced_keys: Sequence[str]
 
 
 class Member:
     """A host with items that have ``ca_file`` or ``crl_file``."""
 
     def __init__(
-        self,
-        host: ManagedHost,
-        items: Sequence[protocol.KeyItem],
-        templar: Any,
-        variables: Mapping[str, Any],
-        is_local: bool,
+        self, host: ManagedHost, items: Sequence[protocol.KeyItem], membership: Membership, is_local: bool
     ) -> None:
         """Read the inventory, or raise a KeyopsError if it is invalid."""
+        templar = membership.play.templar
+        variables = membership.play.variables
         self._host = host
         self._variables = variables
         self._needs_crls = any(item["crl_file"] for item in items)
-        self._caller = variables[_CALLER]
-        # A play may run the roles repeatedly, and revoke certificates in between.
-        self._round = int(variables.get(_RESULT, {}).get("round", 0)) + 1
-        self._scope = f"{run_notes.name_play(variables)} {self._caller} {self._round}"
+        self._caller = membership.caller
+        self._scope = membership.scope
+        self._replaced_keys = membership.replaced_keys
 
         names = (trust_lists.ROOTS, trust_lists.CRLS)
-        ca_inventory.refuse_facts(variables, (*names, _RESULT))
+        ca_inventory.refuse_facts(variables, names)
         scope = VariableScope(templar, variables)
         roots, crls = (scope.evaluate_fully(variables.get(name), name) for name in names)
         cas = CaInventory(templar, variables, is_local).list_all(self._scope)
@@ -63,13 +71,11 @@ class Member:
         self._cas = trust_requests.select_cas(self._lists, cas, self._needs_crls)
 
     def plan(self) -> TaskResult:
-        """Return the CAs that no other member asks."""
+        """Return the CAs to ask."""
         visits = []
         warnings = []
         for ca in self._cas:
-            topic = self._name_topic(ca)
-            if ca_reports.claim(topic, self._host.lockstep):
-                visits.append({"ca": asdict(ca), "topic": topic, "renews": self._needs_crls})
+            visits.append({"ca": asdict(ca), "topic": self._name_topic(ca), "renews": self._needs_crls})
             if self._is_in_later_batch(ca):
                 warnings.append(
                     f"{ca.item_host} has a CA, and comes after some of its members, which get its changes only in the "
@@ -77,21 +83,20 @@ class Member:
                 )
         return {"changed": False, "results": [], "visits": visits, "warnings": warnings}
 
-    def update(self) -> TaskResult:
-        """Have the host write its files, or raise HostFailed with a complete result."""
-        reports = {ca.name: ca_reports.read(self._name_topic(ca)) for ca in self._cas}
+    def update(self, reported: Mapping[str, Mapping[str, Any]]) -> TaskResult:
+        """Have the host write its files, or raise HostFailed with a complete result. ``reported`` is by CA name."""
+        reports = {ca.name: ca_reports.load(reported[ca.name]) for ca in self._cas}
         for ca in self._cas:
             is_provisioned = self._caller == "provision" and ca.item_host in self._variables["ansible_play_hosts_all"]
             reports[ca.name].is_predicted &= is_provisioned and not self._is_in_later_batch(ca)
         request = trust_requests.build(self._lists, self._cas, reports, can_wait=self._caller != "compromise")
-        request["replaced_keys"] = self._list_predicted_replacements()
+        request["replaced_keys"] = list(self._replaced_keys) if self._host.check_mode else []
         reply = self._host.connection.call(protocol.TRUST, request)
 
         verb = "would be" if self._host.check_mode else "was"
         for path in dict.fromkeys(path for row in reply.results for path in row["written"]):
             self._host.show(escape_controls(f"{self._host.name}: {path} {verb} updated"))
         result = add_warnings(dict(reply.raw), _warn_of_banned_roots(request))
-        result["round"] = self._round
         result["changed_keys"] = [row["key"] for row in reply.results if row["written"]]
         # A rotation has already notified the services of the keys that were pending before.
         pending = [row["key"] for row in reply.results if row["pending"]]
@@ -101,13 +106,6 @@ class Member:
             raise HostFailed({**result, **Failure.of_keys(errors).build_result()})
         return result
 
-    def _list_predicted_replacements(self) -> list[str]:
-        """Return the keys to which a rotation would have given new certificates, but for check mode."""
-        if not self._host.check_mode:
-            return []
-        outcomes = self._variables.get("keyops_rotation", {}).get("outcomes", {})
-        return [str(key) for key, row in outcomes.items() if row["outcome"] in ("rotated", "renewed")]
-
     def _name_topic(self, ca: InventoryCa) -> str:
         """Return the name of a CA's report. It is asked again after its own batch, which may have changed it."""
         return f"CA report {self._scope} {ca.name} {self._needs_crls} {self._is_in_later_batch(ca)}"
@@ -116,6 +114,10 @@ class Member:
         hosts = list(self._variables["ansible_play_hosts"])
         batch = self._variables["ansible_play_batch"]
         return bool(batch) and batch[-1] in hosts and ca.item_host in hosts[hosts.index(batch[-1]) + 1 :]
+
+
+#: ``Member.plan``, or ``Member.update`` with its argument.
+TrustStep = Callable[[Member], TaskResult]
 
 
 def is_member(host: ManagedHost, items: Sequence[protocol.KeyItem]) -> bool:

@@ -9,28 +9,7 @@
   run_once: true
 
 - name: Certify
-  block:
-    - name: Obtain the missing certificates
-      keyops.lifecycle.key_certificate:
-        keys: "{{ keyops_certify_keys | keyops.lifecycle.key_options('key_certificate', keyops_issuer) }}"
-        presume_requests: "{{ ansible_check_mode }}"
-        vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
-        policy: "{{ keyops_policy | default(omit) }}"
-        state_dir: "{{ keyops_state_dir | default(omit) }}"
-      register: __keyops_certificates
-      when: __keyops_issuers | length > 0
-  always:
-    - name: Count the changes of a failed task in the recap
-      ansible.builtin.debug:
-        msg: The task made changes before it failed.
-      changed_when: true
-      when: __keyops_certificates is failed and __keyops_certificates is changed
-
-    - name: Obtain the certificates that require further tasks
-      ansible.builtin.include_tasks: waiting.yml
-      vars:
-        __keyops_waiting_rows: "{{ __keyops_certificates.waiting }}"
-      when: __keyops_certificates.waiting is defined
+  ansible.builtin.import_tasks: keys.yml
 
 - name: Warn of mistakes in the inventory
   keyops.lifecycle.inventory_check:

@@ -6,11 +6,21 @@
 # certificate: {digest, state, changed, problem}. An issuer's failure is in the rows and does not fail the play.
 # Without any certificate, it sets nothing.
 # A CA compares its records with __keyops_revocation_vault, or else with keyops_vault.
-# Loop over indexes: Ansible passes the items of a loop to callbacks, and an issuer may have a passphrase.
-- name: Request revocation from each issuer
-  ansible.builtin.include_tasks: offer_revocation.yml
-  loop: "{{ range(__keyops_revocations | selectattr('certificates') | length) | list }}"
-  loop_control:
-    loop_var: __keyops_revocation_number
-  vars:
-    __keyops_revocation: "{{ (__keyops_revocations | selectattr('certificates'))[__keyops_revocation_number] }}"
+- name: Revoke
+  when: __keyops_revocations | selectattr('certificates') | length > 0
+  block:
+    - name: Take the first step
+      ansible.builtin.import_tasks: revoke_step.yml
+
+    - name: Continue where errands remain
+      vars:
+        __keyops_routine: revoke
+        __keyops_items: "{{ __keyops_revocations }}"
+      block:
+        - name: Ask the CAs on hosts and tokens
+          ansible.builtin.include_tasks: ../../../playbooks/tasks/errands/errand_loop.yml
+          when: __keyops_revocation.waits is defined
+
+    - name: Note the issuers' results
+      ansible.builtin.set_fact:
+        __keyops_revoked: "{{ __keyops_revocation.revoked }}"

@@ -20,7 +20,7 @@
     label: "{{ __keyops_history.key_owner }}"
 
 - name: Deliver the recovered keys
-  ansible.builtin.import_tasks: apply.yml
+  ansible.builtin.import_tasks: people_step.yml
   vars:
     __keyops_answers:
       progress: "{{ __keyops_people.progress }}"

@@ -2,7 +2,6 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# The module does all that it can, and returns what needs a task. Each of the three includes ends by calling it again.
 - name: Refuse mistakes in the inventory
   keyops.lifecycle.inventory_check:
     strict: "{{ keyops_strict }}"
@@ -10,15 +9,16 @@
   run_once: true
 
 - name: Apply the list
-  ansible.builtin.import_tasks: apply.yml
+  ansible.builtin.import_tasks: people_step.yml
 
-- name: Obtain the certificates that require further tasks
-  ansible.builtin.include_tasks: certify.yml
-  when: __keyops_people.to_certify is defined
-
-- name: Revoke certificates
-  ansible.builtin.include_tasks: revoke.yml
-  when: __keyops_people.to_revoke is defined
+- name: Obtain and revoke the certificates that need errands
+  vars:
+    __keyops_routine: people
+    __keyops_items: "{{ keyops_people_keys }}"
+  block:
+    - name: Continue where errands remain
+      ansible.builtin.include_tasks: ../../../playbooks/tasks/errands/errand_loop.yml
+      when: __keyops_people.waits is defined
 
 - name: Request or recover the histories
   ansible.builtin.include_tasks: histories.yml

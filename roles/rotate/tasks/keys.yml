@@ -2,30 +2,25 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-- name: Rotate the keys that are due
-  keyops.lifecycle.rotated_keys:
-    keys: "{{ __keyops_keys }}"
-    disks: "{{ __keyops_disks }}"
-    issuer: "{{ keyops_issuer or omit }}"
-    only: "{{ keyops_rotate_only }}"
-    key_ids: "{{ keyops_rotate_key_ids }}"
-    before: "{{ keyops_rotate_before | default(omit, true) }}"
-    ahead: "{{ keyops_rotate_ahead }}"
-    keep: "{{ keyops_rotate_keep | default(omit) }}"
-    compromised: "{{ __keyops_stolen | default([]) }}"
-    exports: "{{ keyops_exports | keyops.lifecycle.exported_keys if keyops_exports else [] }}"
-    key_owner: "{{ keyops_key_owner }}"
-    recovery_groups: "{{ keyops_recovery_groups }}"
-    minimum_threshold: "{{ keyops_minimum_threshold }}"
-    on_refusal: "{{ keyops_on_refusal }}"
-    certify_tasks: "{{ keyops_rotation_certify | default(omit) }}"
-    notify_tasks: "{{ keyops_rotation_notify | default(omit) }}"
-    settling_time: "{{ keyops_settling_time | default(omit) }}"
-    handlers: "{{ not __keyops_own_play | default(false) }}"  # the collection's playbooks have none
-    previous: "{{ __keyops_previous }}"
-    vault: "{{ lookup('keyops.lifecycle.vault', 'archiver', default=omit) }}"
-    policy: "{{ keyops_policy | default(omit) }}"
-    state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: keyops_rotation
-  # A key's problem fails the host at the end of after_cas.yml, after the other keys.
-  failed_when: keyops_rotation is failed and keyops_rotation.progress is undefined
+- name: Take the first step
+  ansible.builtin.import_tasks: rotate_step.yml
+  # The vault may know keys that the inventory lacks.
+  when: __keyops_keys != [] or __keyops_disks != [] or query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
+
+- name: Run the errands until the host is finished
+  vars:
+    __keyops_routine: rotate
+    __keyops_items: "{{ __keyops_keys }}"
+  when: keyops_rotation.waits is defined
+  block:
+    # Before the loop, which most hosts do not need on a night when one of them only renews the CRLs.
+    - name: Ask the CAs on hosts
+      ansible.builtin.import_tasks: ../../../playbooks/tasks/errands/ask_cas.yml
+
+    - name: Continue where errands or their answers remain
+      ansible.builtin.include_tasks: ../../../playbooks/tasks/errands/errand_loop.yml
+      when: lookup('keyops.lifecycle._errands', 'rotate').continues
+
+- name: Update the roots, CRLs and cards, and fail for problems
+  ansible.builtin.include_tasks: rotate_rest.yml
+  when: keyops_rotation.has_trust_files is defined or keyops_rotation.fails_later is defined or (keyops_exports | length > 0 and keyops_rotation.switched | default([]) != [])

@@ -2,10 +2,15 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Two more passes over the keys on shared HSMs. Each starts when all hosts have finished the one before.
-- name: Prepare for the successors that other hosts have generated
-  ansible.builtin.include_tasks: resume.yml
+# After the batches of keyops_serial: switch the keys on shared HSMs, for which all their hosts are needed at once.
+- name: Take the first step
+  ansible.builtin.import_tasks: rotate_step.yml
+  vars:
+    __keyops_batch_result: "{{ keyops_rotation }}"
 
-- name: Switch, or follow the host that has switched
-  ansible.builtin.include_tasks: resume.yml
-  when: __keyops_needs_pass | bool
+- name: Run the errands until the host is finished
+  ansible.builtin.import_tasks: ../../../playbooks/tasks/errands/errand_loop.yml
+  vars:
+    __keyops_routine: rotate
+    __keyops_items: "{{ __keyops_keys }}"
+    __keyops_batch_result: "{{ keyops_rotation }}"

@@ -59,7 +59,13 @@ def locate_included(options: Any, directory: Path) -> list[Path]:
         choice = re.search(r"{{ '(\w+)' if [\w ]+ else '(\w+)' }}", options)
         if choice:
             return [directory / options.replace(choice[0], name) for name in choice.groups()]
+        if options.startswith("{{ role_path }}"):
+            return sorted(CHECKOUT.glob("roles/*/tasks/*_step.yml"))
+        if "controller_path" in options or options == "errand_loop.yml":  # the user's tasks, or the next round
+            return []
         files = sorted(directory.glob(re.sub("{{.*}}", "*", options)))
+        if options == "{{ __keyops_errand.file }}":
+            files.remove(directory / "errand_loop.yml")
         assert files, options
         return files
     return [CHECKOUT / "roles" / options["name"].split(".")[-1] / "tasks" / options.get("tasks_from", "main.yml")]

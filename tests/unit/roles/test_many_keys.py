@@ -37,17 +37,10 @@ def recovered(keys: list[dict]) -> dict:
     return {"__keyops_requested": {"results": rows}, "inventory_hostname": "post", "keyops_former_host": "mail1"}
 
 
-def certified(keys: list[dict]) -> dict:
-    """All of them want a certificate of one issuer."""
-    asked = {"certificates": keys}
-    return {"__keyops_current_issuer": asked, "__keyops_waiting_rows": keys}
-
-
 @pytest.mark.parametrize(
     ("role", "name", "variables"),
     [
         ("recovery", "__keyops_destinations", recovered),
-        ("certify", "__keyops_uncertified", certified),
     ],
 )
 def test_ten_times_the_keys_are_ten_times_the_work(

@@ -47,12 +47,12 @@ def count_tasks(fleet: CountedFleet, run: Run) -> int:
 
 
 def test_the_tasks_of_one_more_host_are_limited(fleet: CountedFleet) -> None:
-    assert count_tasks(fleet, Run("provision")) == 13
+    assert count_tasks(fleet, Run("provision")) == 6
     assert count_tasks(fleet, Run("provision")) == 2
     assert count_tasks(fleet, Run("archive")) == 2
-    assert count_tasks(fleet, Run("rotate")) == 3
+    assert count_tasks(fleet, Run("rotate")) == 4
     key_ids = [key_id(fleet.directory / host / "mail.key") for host in fleet.names]
-    assert count_tasks(fleet, Run("rotate", {"keyops_rotate_key_ids": key_ids})) == 15
+    assert count_tasks(fleet, Run("rotate", {"keyops_rotate_key_ids": key_ids})) == 7
 
 
 def test_a_host_fails_for_the_crl_that_another_could_not_renew(fleet: CountedFleet) -> None:
@@ -92,7 +92,7 @@ def test_archive_warns_of_mistakes_although_every_host_has_lost_a_key(fleet: Cou
 def test_a_rescued_leader_is_not_chosen_for_a_batch_that_it_takes_no_part_in(fleet: CountedFleet) -> None:
     # The lookup of this secret fails only while the leader submits its batch.
     authority = fleet.hosts["host0"]["keyops_keys"][0]["issuer"]["authority"]
-    authority["key_passphrase"] = "{{ lookup('file', 'gone') if __keyops_batch is defined else none }}"
+    authority["key_passphrase"] = "{{ lookup('file', 'gone') if __keyops_visit is defined else none }}"
     provision = {"ansible.builtin.include_role": {"name": "keyops.lifecycle.provision"}}
     tasks = [
         {"block": [provision], "rescue": [{"ansible.builtin.debug": {"msg": "{{ ansible_failed_result.msg }}"}}]},

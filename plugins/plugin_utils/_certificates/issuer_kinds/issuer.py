@@ -224,7 +224,7 @@ class Issuer(ABC):
         return []
 
     def needs_tasks(self) -> bool:
-        """Return whether only the tasks ``ask_KIND.yml`` of the role certify can issue, instead of ``issue``."""
+        """Return whether it issues only through errands (_routines/certification.py), and not by ``issue``."""
         return False
 
     def find_revoking_module(self) -> str | None:

@@ -39,6 +39,8 @@ class Call:
     Attributes:
         play_variables: What the keyword ``hosts`` sees: the play's own variables and the extra ones.
         keywords: The task as it is written.
+        configure: Gets the action before it runs, if another action has started it.
+        nested: The actions that the task has started so far.
     """
 
     site: Site
@@ -49,6 +51,8 @@ class Call:
     check_mode: bool
     delegate_to: str | None
     keywords: dict = field(default_factory=dict)
+    configure: Callable | None = None
+    nested: list[str] = field(default_factory=list)
 
     @property
     def host(self) -> str:
@@ -101,16 +105,25 @@ def _run_action(call: Call) -> dict:
     action.run_module = functools.partial(_run_on_host, call, task)
     action.run_action = functools.partial(_run_nested, call, task, displayed)
 
+    if call.configure:
+        call.configure(action)
     with _own_process():
         result = action.run(task_vars=dict(call.variables.unevaluated))
     return _serialize({**result, "displayed": displayed})
 
 
 def _run_nested(
-    call: Call, task: SimpleNamespace, displayed: list[str], name: str, options: dict, _variables: dict
+    call: Call,
+    task: SimpleNamespace,
+    displayed: list[str],
+    name: str,
+    options: dict,
+    _variables: dict,
+    configure: Callable | None = None,
 ) -> dict:
     """Run an action that another one has started within its task."""
-    result = run(replace(call, action=name, options=options, check_mode=task.check_mode))
+    call.nested.append(name)
+    result = run(replace(call, action=name, options=options, check_mode=task.check_mode, configure=configure))
     if result.get("unreachable"):
         raise AnsibleConnectionFailure(result["msg"])
     displayed.extend(result.pop("displayed", ()))
@@ -134,6 +147,8 @@ class _Templar:
 
 def _run_on_host(call: Call, task: SimpleNamespace, name: str, options: dict, _variables: dict) -> dict:
     """Call a module's ``main`` as its own process on a host would."""
+    if name == "ansible.builtin.stat":
+        return _stat(replace(call, options=options))
     call.connect()
     module = importlib.import_module(f"{PLUGINS}.modules.{name.rpartition('.')[2]}")
     process = _ModuleProcess(_serialize(options), task.check_mode)

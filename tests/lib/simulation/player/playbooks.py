@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import json
+import tempfile
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -16,6 +17,7 @@ from unittest import mock
 
 import jinja2
 import yaml
+from ansible import constants
 from ansible.errors import AnsibleFilterError, AnsibleLookupError
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
@@ -38,6 +40,8 @@ def play(site: Site, run: Run) -> Outcome:
         contextlib.chdir(site.inventory.parent),
         contextlib.closing(run_logins.RunMemory()) as memory,
         mock.patch.object(run_logins, "_run", memory),
+        tempfile.TemporaryDirectory(prefix="keyops-run-") as run_directory,
+        mock.patch.object(constants, "DEFAULT_LOCAL_TMP", run_directory),
     ):
         player.run_playbook(COLLECTION / "playbooks" / f"{run.playbook}.yml", {})
     return player.build_outcome()
@@ -88,7 +92,7 @@ class _Scope:
         parents = list(self.variables.get("ansible_parent_role_names", []))
         if "ansible_role_name" in self.variables:
             parents.append(self.variables["ansible_role_name"])
-        names = {"ansible_role_name": name, "ansible_parent_role_names": parents}
+        names = {"ansible_role_name": name, "ansible_parent_role_names": parents, "role_path": str(role)}
         return replace(
             self,
             directory=role / "tasks",
@@ -337,6 +341,7 @@ class _Player:
         delegate_to = variables.evaluate(task.get("delegate_to"))
         call = modules.Call(self.site, action, options, variables, self._play_variables, check_mode, delegate_to, task)
         result = {"changed": False, **modules.run(call)}
+        self._output += [f"{host} {name} (within {action})" for name in call.nested]
         self._output.append(f"{host} {action} {json.dumps(result)}")
         self._outcome.screen += json.dumps([result.get(name) for name in ("msg", "warnings", "displayed")])
         for remedy in result.get("remedies", ()):

@@ -112,7 +112,7 @@ class Variables(Mapping):
     def _look_up(self, plugin: str, term: str = "", **options: object) -> object:
         if plugin == "keyops.lifecycle.declared_keys":
             return self._query(plugin, **options)[0]
-        if plugin in ("keyops.lifecycle.vault", "keyops.lifecycle.has_post_quantum_keys"):
+        if plugin.startswith("keyops.lifecycle."):
             name = plugin.removeprefix("keyops.lifecycle.")
             lookup = importlib.import_module(f"{PLUGINS}.lookup.{name}").LookupModule(templar=_LookupTemplar(self))
             return lookup.run([term], self.unevaluated, **options)[0]

@@ -9,6 +9,7 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_summary
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import provision
 
 
 def test_a_lost_key_comes_first_and_the_rest_is_counted() -> None:
@@ -18,9 +19,12 @@ def test_a_lost_key_comes_first_and_the_rest_is_counted() -> None:
     assert lines[10:] == ["and 21 more"]
 
 
-@pytest.mark.parametrize("step", ["provision", "rotate", "recover"])
-def test_every_service_that_was_not_notified_is_named(step: str) -> None:
-    variables = {"__keyops_services": {"notification": {"not_notified": {"/a": {"web": "it is stopped"}}}}}
+@pytest.mark.parametrize(
+    ("step", "name"),
+    [("provision", "__keyops_provisioned"), ("rotate", "__keyops_served"), ("recover", "__keyops_served")],
+)
+def test_every_service_that_was_not_notified_is_named(step: str, name: str) -> None:
+    variables = {name: {"services": {"not_notified": {"/a": {"web": "it is stopped"}}}}}
     hostvars = {f"h{number}": variables for number in range(12)}
     lines = run_summary(hostvars, hostvars, [step], check_mode=True, explain=True)
     assert lines[0] == "h0 /a: web NOT notified (it is stopped)"
@@ -52,15 +56,6 @@ def test_a_failed_rotation_tells_whether_the_new_key_is_installed() -> None:
         "h /kept new: switched, but NOT confirmed in service (ServiceError)",
         "h /restored old: NOT rotated (ServiceError)",
     ]
-
-
-def test_a_staged_key_counts_as_certified_under_its_final_path() -> None:
-    certified = {
-        "results": [{"key": "/final", "problem": "missing", "changed": False}],
-        "waiting": [{"key": "/staged", "declared_key": "/final"}],
-    }
-    variables = {"__keyops_provisioned": {"certified": certified}, "__keyops_certified": ["/staged"]}
-    assert run_summary(["h"], {"h": variables}, ["provision"]) == ["h /final: certified"]
 
 
 def explain(step: str, **variables: object) -> list[str]:
@@ -102,14 +97,10 @@ def test_each_key_of_a_rotation_has_its_own_cause() -> None:
         ("archive", {"__keyops_archived": {"unreachable": True, "msg": "why"}}),
         ("recover", {"__keyops_requested": {"failed": True, "msg": "why"}}),
         ("provision", {"__keyops_host_failure": "why"}),
-        ("provision", {"__keyops_services": {"notification": {"errors": {"/a": {"class": "E", "message": "why"}}}}}),
-        (
-            "provision",
-            {
-                "__keyops_provisioned": {"certified": {"waiting": [{"key": "/staged", "declared_key": "/a"}]}},
-                "__keyops_certify_problems": {"/staged": "why"},
-            },
-        ),
+        ("provision", {"__keyops_provisioned": {"services": {"errors": {"/a": {"class": "E", "message": "why"}}}}}),
+        ("provision", {"__keyops_provisioned": {"uncertified": {"/a": "why"}}}),
+        ("provision", {"__keyops_provisioned": {"failures": [{"error_class": "E", "msg": "why"}]}}),
+        ("provision", {"__keyops_provisioned": {"lost": [{"error_class": "KeyLost", "msg": "why"}]}}),
         (
             "rotate",
             {"keyops_rotation": {"removed": [], "results": [], "outcomes": {}, "error_class": "E", "msg": "why"}},
@@ -154,10 +145,11 @@ def test_a_failed_key_without_a_row_is_named() -> None:
 )
 def test_a_new_certificate_in_the_record_does_not_count_as_archiving(earlier_changes: list[dict], text: str) -> None:
     changes = [*earlier_changes, {"archived": True, "outdated": ["certificates"]}]
+    diffs = [{"before_header": "/a (archive)", "before": before} for before in changes]
     provisioned = {
         "archived": {"results": [{"key": "/a", "changed": True}]},
         "certified": {"results": [{"key": "/a", "changed": True, "problem": "missing"}]},
-        "diff": [{"before_header": "/a (archive)", "before": before} for before in changes],
+        "only_new_certificates": provision.list_only_new_certificates(diffs),
     }
     assert run_summary(["h"], {"h": {"__keyops_provisioned": provisioned}}, ["provision"]) == [f"h /a: {text}"]
 

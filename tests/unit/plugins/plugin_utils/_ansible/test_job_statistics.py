@@ -172,7 +172,7 @@ def test_the_last_totals_of_a_station_count() -> None:
     assert statistics.people == {"station": {"changed": 2, "failed": 1}}
 
 
-def test_a_private_module_counts_as_the_module_of_the_same_name() -> None:
-    assert name_counted_module("keyops.lifecycle._rotated_keys") == ROTATE
-    assert name_counted_module("keyops.lifecycle._people_keys") == PEOPLE
-    assert name_counted_module("other.collection._rotated_keys") != ROTATE
+def test_a_routine_counts_as_its_main_module() -> None:
+    assert name_counted_module("keyops.lifecycle._rotate") == ROTATE
+    assert name_counted_module("keyops.lifecycle._people") == PEOPLE
+    assert name_counted_module("other.collection._rotate") != ROTATE

@@ -33,7 +33,7 @@ def test_only_declarations_expand_items():
 def test_rules_receive_declarations_and_create_none():
     creating = re.compile(r"\b(Declaration\(|map\(Declaration|(declarations|declared_keys)\.read(_leniently)?\()")
     files = [path for path in (PLUGINS / "plugin_utils").rglob("*.py") if creating.search(path.read_text())]
-    rules = {path.name for path in files if path.parent.name not in ("_items", "_ansible", "_tasks")}
+    rules = {path.name for path in files if path.parent.name not in ("_items", "_ansible", "_tasks", "_routines")}
     # On behalf of plugins; for a successor; for the items that validate and prepare evaluate without secrets.
     of_inventory = {"declared_keys.py", "rotation_items.py", "item_checks.py", "host_preparation.py"}
     of_inventory.add("inventory_mistakes.py")  # on behalf of the plugins that check the inventory

@@ -1,0 +1,20 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of _people."""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.modules._people import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.people import People
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.step_action import StepAction
+
+
+class ActionModule(StepAction):
+    """Take one step of the role people."""
+
+    argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())  # the modules that it runs have their own
+    routine_class = People

@@ -1,0 +1,30 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of _record_errand_failure."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.modules._record_errand_failure import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import running
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Board
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.step_action import CallingAction
+
+
+class ActionModule(CallingAction):
+    """Record why the user's tasks of an errand have failed."""
+
+    argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())
+
+    def work(self, play: PlayAccess, options: dict[str, Any]) -> TaskResult:
+        board = Board(options["routine"], play.host)
+        failed_result = play.variables["ansible_failed_result"]
+        running.record_failure(board, int(options["number"]), failed_result, bool(options.get("hidden")))
+        return {"changed": False}

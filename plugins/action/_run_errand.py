@@ -1,0 +1,30 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The action plugin of _run_errand."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.modules._run_errand import ARGUMENT_SPEC
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import running
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Board
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import Supplies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.step_action import CallingAction
+
+
+class ActionModule(CallingAction):
+    """Carry out an errand, and record its answer."""
+
+    argument_spec = ARGUMENT_SPEC
+    declared_guards = guards.Guards(destroys=(), policy=())  # the modules that it runs have their own
+
+    def work(self, play: PlayAccess, options: dict[str, Any]) -> TaskResult:
+        board = Board(options["routine"], play.host)
+        running.perform(board, int(options["number"]), Supplies(play, options.get("issuer"), options))
+        return play.add_changes({})

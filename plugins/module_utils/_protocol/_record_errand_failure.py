@@ -1,0 +1,16 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Declare the options of _record_errand_failure."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+
+class Options(TypedDict):
+    """The module's options."""
+
+    routine: str
+    number: int
+    hidden: bool

@@ -1,0 +1,55 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Keep JSON values for the later tasks of one run, in files on the controller.
+
+The files (0600) are in the run's local temporary directory (0700), which Ansible removes when it exits. No host can
+read or write them. A value must not contain a secret.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._logins import compute_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
+
+
+def write(name: str, value: object) -> None:
+    """Store a value under a name, and replace any earlier one atomically. Raise StateError on failure."""
+    path = _locate(name)
+    draft = f"{path}.{os.getpid()}"
+    # Ansible decodes some JSON objects of a host into values that JSON does not have, such as dates.
+    text = json.dumps(value, default=str)
+    try:
+        descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+        with open(descriptor, "w", encoding="ascii") as file:
+            file.write(text)
+        os.replace(draft, path)
+    except OSError as error:
+        remedy = offer("free some space there and run again", "free_space")
+        raise StateError(
+            f"the run's state cannot be kept in {os.path.dirname(path)} on the controller ({error.strerror}); {remedy}"
+        ) from error
+
+
+def read(name: str) -> Any:
+    """Return the value with this name, or None if the run has stored none."""
+    try:
+        with open(_locate(name), encoding="ascii") as file:
+            return json.load(file)
+    except FileNotFoundError:
+        return None
+
+
+def _locate(name: str) -> str:
+    # Imported here, because outside a play it loads Ansible's configuration and creates the directory.
+    from ansible import constants as C
+
+    digest = compute_digest(run_logins.get_memory().secret, "file", name)
+    return f"{C.DEFAULT_LOCAL_TMP}/keyops-run-{digest}.json"

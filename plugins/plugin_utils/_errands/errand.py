@@ -1,0 +1,119 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The base classes of errands: work for which a module needs a task of its own (kinds.py).
+
+An errand and its reply pass through the board and through loop items, so they contain JSON values and no secret. An
+errand that needs an issuer's settings names the position of an item with that issuer, and its task evaluates it.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar, Generic, TypeVar
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
+
+ReplyT = TypeVar("ReplyT")
+ErrandT = TypeVar("ErrandT", bound="Errand[Any]")
+
+#: The subclasses of Errand, by name.
+_KINDS: dict[str, type[Errand[Any]]] = {}
+
+
+@dataclass(frozen=True)
+class Answer(Generic[ReplyT]):
+    """What has come of an errand. ``reply`` is None if it was not carried out, or has nothing to report."""
+
+    reply: ReplyT | None = None
+    problem: Problem | None = None
+
+
+@dataclass(frozen=True)
+class Supplies:
+    """What the task of an errand has, and the board must not.
+
+    Attributes:
+        issuer: The issuer of the item at the errand's ``position``.
+        options: The options ``vault`` and ``policy``, if the task has them.
+    """
+
+    play: PlayAccess
+    issuer: Any = dataclasses.field(repr=False)
+    options: Mapping[str, Any] = dataclasses.field(repr=False)
+
+    def select_vault(self) -> Mapping[str, Any]:
+        """Return the option ``vault`` for a module: the task's own, or else the archiver's."""
+        if "vault" in self.options:
+            return {"vault": self.options["vault"]}
+        return self.play.select_vault("archiver")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Errand(Generic[ReplyT]):
+    """Work for Ansible, whose reply has the type ``ReplyT``.
+
+    Attributes:
+        position: The index of the item whose issuer the task needs; None if it needs none.
+    """
+
+    position: int | None = None
+
+    def __init_subclass__(cls) -> None:
+        """Register a kind of errand, so that a later task can read it from the board."""
+        super().__init_subclass__()
+        _KINDS[cls.__name__] = cls
+
+    @classmethod
+    def perform(cls: type[ErrandT], errands: Sequence[ErrandT], supplies: Supplies) -> Sequence[Answer[Any]]:
+        """Carry out a batch of errands within their task, and return an answer for each."""
+        raise NotImplementedError
+
+    def is_news(self, answer: Answer[ReplyT]) -> bool:
+        """Return whether a host that has finished everything else must continue because of this answer."""
+        return True
+
+    def dump(self) -> dict[str, Any]:
+        """Return the errand as JSON values."""
+        return {"kind": type(self).__name__, "fields": dataclasses.asdict(self)}
+
+
+@dataclass(frozen=True, kw_only=True)
+class CaErrand(Errand[ReplyT]):
+    """An errand whose task is delegated to a CA's host.
+
+    Attributes:
+        host: That host; empty for the controller.
+        label: Names the CA in the task's output.
+        batch: Errands with the same text are performed together, by one of their hosts. If empty, it runs alone.
+    """
+
+    #: Whether one answer serves all errands of a batch, including those that hosts of the play send later.
+    has_common_answer: ClassVar[bool] = False
+
+    host: str
+    label: str
+    batch: str = ""
+
+
+@dataclass(frozen=True, kw_only=True)
+class HostErrand(Errand[ReplyT]):
+    """An errand whose tasks run on the host that has sent it. It has succeeded unless they record a failure."""
+
+    #: The file in playbooks/tasks/errands/ with those tasks, which get the errand's fields.
+    task_file: ClassVar[str]
+    #: Whether the hosts run those tasks one after the other.
+    is_exclusive: ClassVar[bool] = False
+
+    def describe_failure(self, message: str) -> str:
+        """Return the message for a task that has failed. ``message`` is the task's own, or empty if it is hidden."""
+        raise NotImplementedError
+
+
+def load(dumped: Mapping[str, Any]) -> Errand[Any]:
+    """Return the errand that ``Errand.dump`` has described."""
+    return _KINDS[dumped["kind"]](**dumped["fields"])

@@ -1,0 +1,236 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The errands of the collection's roles, with their replies.
+
+``perform`` runs a released module within the errand's task. It imports what only that task needs, because the main
+process loads this file in every run.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, ClassVar
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import (
+    Answer,
+    CaErrand,
+    HostErrand,
+    Supplies,
+)
+
+#: The settings of the issuer ``authority`` that are options of revoked_certificates.
+_CA_SETTINGS = ("key", "key_passphrase", "key_pin", "certificate", "records", "crl_days", "offline")
+#: Those that are options of signed_certificates.
+_SIGNING_SETTINGS = (*_CA_SETTINGS, "days", "extensions", "crl_url", "ca_issuers_url", "ocsp_url")
+
+
+def _select_options(supplies: Supplies, names: Sequence[str]) -> dict[str, Any]:
+    """Return some settings of the errand's CA, and the vault, as options of a module."""
+    settings = supplies.issuer["authority"]
+    options = {name: settings[name] for name in names if name in settings}
+    return {**options, **supplies.select_vault()}
+
+
+@dataclass(frozen=True, kw_only=True)
+class SignCsr(CaErrand[Mapping[str, Any]]):
+    """Have a CA sign a CSR. The reply is its row of signed_certificates, which may be a refusal.
+
+    Attributes:
+        may_be_declared: Whether the run should have created the CA if the inventory declares it.
+    """
+
+    csr: str
+    is_renewal: bool
+    may_be_declared: bool
+
+    @classmethod
+    def perform(cls, errands: Sequence[SignCsr], supplies: Supplies) -> Sequence[Answer[Mapping[str, Any]]]:
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import signed_certificates
+
+        play = supplies.play
+        csrs = list(dict.fromkeys(errand.csr for errand in errands))
+        options = _select_options(supplies, _SIGNING_SETTINGS)
+        options["requests"] = csrs
+        options["renewals"] = [errand.csr for errand in errands if errand.is_renewal]
+        options["possession_verified"] = True  # key_certificate has challenged each key that cannot sign
+        options["on_refusal"] = "skip"
+        if "policy" in supplies.options:
+            options["policy"] = supplies.options["policy"]
+        entry = partial(signed_certificates.run_at_declared_ca, play) if errands[0].may_be_declared else None
+        result = play.run_module("signed_certificates", options, entry, fails_if_unreachable=True)
+
+        rows = dict(zip(csrs, result.get("results") or (), strict=False))
+        failure = problems.read(result)
+        return [Answer(rows[errand.csr]) if errand.csr in rows else Answer(problem=failure) for errand in errands]
+
+
+@dataclass(frozen=True, kw_only=True)
+class RenewCrl(CaErrand[None]):
+    """Have a CA sign a new CRL if one is due. Its reply also shows the run whether the CA has changed.
+
+    Attributes:
+        days: The validity period of the CA's certificates.
+        dependants: The host's keys that may be due if a CA has changed.
+    """
+
+    has_common_answer: ClassVar[bool] = True
+
+    days: object
+    dependants: Mapping[str, ca_dependants.Dependant]
+
+    @classmethod
+    def perform(cls, errands: Sequence[RenewCrl], supplies: Supplies) -> Sequence[Answer[None]]:
+        options = _select_options(supplies, _CA_SETTINGS)
+        options["days"] = errands[0].days
+        options["create_crl"] = False
+        result = supplies.play.run_module("revoked_certificates", options)
+        return [Answer(problem=problems.find(result))]
+
+    def is_news(self, answer: Answer[None]) -> bool:
+        return bool(answer.problem or ca_dependants.list_waiting(self.dependants, finished_level=0))
+
+
+@dataclass(frozen=True, kw_only=True)
+class RevokeCertificates(CaErrand[TaskResult]):
+    """Have a CA revoke certificates. The reply is the result of revoked_certificates, even after a failure."""
+
+    certificates: Sequence[str]
+    reason: str | None
+
+    @classmethod
+    def perform(cls, errands: Sequence[RevokeCertificates], supplies: Supplies) -> Sequence[Answer[TaskResult]]:
+        [errand] = errands
+        options = _select_options(supplies, _CA_SETTINGS)
+        options["certificates"] = errand.certificates
+        if errand.reason:
+            options["reason"] = errand.reason
+        result = supplies.play.run_module("revoked_certificates", options)
+        return [Answer({name: result[name] for name in ("results", "msg", "crl") if name in result})]
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReadTrust(CaErrand[Mapping[str, Any]]):
+    """Read a CA's certificates and CRLs for its members. The reply has the fields of a ``CaReport``.
+
+    Attributes:
+        ca: The fields of an ``InventoryCa``, which lead to its secrets in the variables of any host.
+        renews: Whether the CA first signs the CRLs that are due.
+    """
+
+    has_common_answer: ClassVar[bool] = True
+
+    ca: Mapping[str, Any]
+    renews: bool
+
+    @classmethod
+    def perform(cls, errands: Sequence[ReadTrust], supplies: Supplies) -> Sequence[Answer[Mapping[str, Any]]]:
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import revoked_certificates
+
+        ca = InventoryCa(**errands[0].ca)
+        options = {name: value for name, value in ca.options.items() if value not in (None, "")}
+        options.update(supplies.select_vault())
+        entry = partial(revoked_certificates.report_to_members, supplies.play, ca, errands[0].renews)
+        result = supplies.play.run_module("revoked_certificates", options, entry)
+        return [Answer(result.get("report"), problems.find(result))]
+
+
+@dataclass(frozen=True, kw_only=True)
+class FindCaCertificate(CaErrand[bool]):
+    """Check that a CA's certificate exists, since check mode submits no CSR that would show it."""
+
+    has_common_answer: ClassVar[bool] = True
+
+    path: str
+
+    @classmethod
+    def perform(cls, errands: Sequence[FindCaCertificate], supplies: Supplies) -> Sequence[Answer[bool]]:
+        result = supplies.play.stat(errands[0].path)
+        return [Answer(bool(result.get("stat", {}).get("exists")), problems.find(result))]
+
+
+@dataclass(frozen=True, kw_only=True)
+class _UserTasks(HostErrand[Any]):
+    """Run a task file of the user.
+
+    Attributes:
+        path: That file; empty if there is nothing for it to do.
+        variables: Its documented variable, by name.
+        concludes: Whether ``perform`` must follow it, before another host runs the same file.
+    """
+
+    task_file: ClassVar[str] = "run_user_tasks.yml"
+    #: Such tasks may use a CA or a DNS record that two hosts cannot change at once.
+    is_exclusive: ClassVar[bool] = True
+
+    path: str
+    variables: Mapping[str, Any]
+    concludes: bool = False
+
+    def describe_failure(self, message: str) -> str:
+        if message:
+            return f"a task of the issuer failed: {message}"
+        return "a task of the issuer failed; see its output above"
+
+
+@dataclass(frozen=True, kw_only=True)
+class RunIssuerTasks(_UserTasks):
+    """Run the user's tasks that leave one certificate in a file on the host."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class PublishChallenges(_UserTasks):
+    """Publish DNS challenges, and complete their ACME orders. The reply has the rows of acme_certificates."""
+
+    concludes: bool = True
+    orders: Sequence[Mapping[str, Any]] = field(default_factory=list)
+
+    @classmethod
+    def perform(cls, errands: Sequence[PublishChallenges], supplies: Supplies) -> Sequence[Answer[Any]]:
+        [errand] = errands
+        options = {"acme": supplies.issuer["acme"], "orders": errand.orders}
+        result = supplies.play.run_module("acme_certificates", options)
+        return [Answer(result.get("results"), problems.find(result))]
+
+    def describe_failure(self, message: str) -> str:
+        return f"the challenges were not published: {super().describe_failure(message)}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class WithdrawChallenges(_UserTasks):
+    """Remove DNS challenges."""
+
+    def describe_failure(self, message: str) -> str:
+        cause = super().describe_failure(message)
+        return f"its ACME challenges are still published; remove them from the DNS, and correct dns_tasks ({cause})"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Notify(HostErrand[None]):
+    """Run the tasks of ``keyops_rotation_notify``, and the play's handlers.
+
+    Attributes:
+        switched: The variable ``keyops_switched``.
+    """
+
+    task_file: ClassVar[str] = "run_notification.yml"
+
+    switched: Sequence[Mapping[str, Any]]
+    runs_handlers: bool
+
+    def describe_failure(self, message: str) -> str:
+        return f"keyops_rotation_notify or a handler failed ({message or 'see above'})"
+
+
+def explain_silence(runner: str) -> problems.Problem:
+    """Return the problem of an errand whose task has failed without an answer."""
+    message = f"{runner} was to submit the request to the CA, but has failed. Correct its error, or run without it"
+    return problems.of_error(HostError(message))

@@ -1,0 +1,87 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The role people: call _people_keys, and again after the certificates and the revocations that it needs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import revoke
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
+
+
+class Inputs(TypedDict):
+    """The role's variables, before the module validates them."""
+
+    #: The options of _people_keys.
+    options: dict[str, Any]
+
+
+class People(Routine[Inputs]):
+    """Make the keys of people match their list."""
+
+    name = "people"
+
+    def __init__(self, run: Run, inputs: Inputs) -> None:
+        super().__init__(run, inputs)
+        self._options = inputs["options"]
+        self._result: TaskResult = {}
+
+    def proceed(self) -> None:
+        self._call({})
+        if "history_results" in self._options:  # the role has come this far before
+            return
+        if "to_certify" in self._result:
+            self._call({"issuer_problems": self._certify(self._result["to_certify"])})
+        if "to_revoke" in self._result:
+            self._call({"revoked": self._revoke(self._result["to_revoke"])})
+
+    def build_result(self) -> TaskResult:
+        result = select_values(self._result)
+        if "problem" in result:
+            result["remedies"] = self._result.get("remedies", [])
+        return result
+
+    def _call(self, answers: Mapping[str, Any]) -> None:
+        options = dict(self._options)
+        if answers:
+            options.update(answers, previous=self._result["progress"])
+        self._result = self.run.call("_people_keys", options, duty="archiver")
+        if self._result.get("failed"):
+            raise Stopped(self._result)
+
+    def _certify(self, to_certify: Mapping[str, Any]) -> dict[str, str]:
+        """Obtain the certificates that need errands, and return by key why one has failed."""
+        entries = self._options["keys"]
+        csrs = []
+        for row, item, position in zip(to_certify["rows"], to_certify["keys"], to_certify["entries"], strict=True):
+            # The result has no issuer, which may have a secret.
+            own_issuer = {"issuer": entries[position]["issuer"]} if "issuer" in entries[position] else {}
+            csrs.append(WaitingCsr(row, {**item, **own_issuer}, position))
+        certification = Certification(self.run, self._options["issuer"])
+        certification.obtain(csrs)
+        return certification.list_causes()
+
+    def _revoke(self, by_reason: Mapping[str, Sequence[str]]) -> Sequence[Mapping[str, Any]]:
+        offers = []
+        for reason in ("keyCompromise", "cessationOfOperation"):
+            for position, issuer in self._list_issuers().items():
+                offers.append(
+                    (position, {"issuer": issuer, "certificates": by_reason.get(reason, []), "reason": reason})
+                )
+        return revoke.ask_issuers(self.run, offers, vault={})
+
+    def _list_issuers(self) -> dict[int, object]:
+        """Return each distinct issuer by the position of an entry that has it. The default follows the last entry."""
+        entries = self._options["keys"] or []
+        issuers = {len(entries): self._options["issuer"]} if self._options["issuer"] else {}
+        for position, entry in enumerate(entries):
+            if entry.get("issuer") and entry["issuer"] not in issuers.values():
+                issuers[position] = entry["issuer"]
+        return issuers

@@ -1,0 +1,94 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Ask issuers to revoke certificates. An issuer's failure is in the rows of its certificates, and fails no host."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Ticket
+
+
+class Inputs(TypedDict, total=False):
+    """The variables of the file revoke.yml in the role certify."""
+
+    #: For each issuer, the options of issuer_revocation.
+    offers: list[dict[str, Any]]
+    #: The vault with which a CA compares its records, if that is not the archiver's.
+    vault: object
+
+
+class Revoke(Routine[Inputs]):
+    """Revoke certificates. The result has one row for each distinct certificate."""
+
+    name = "revoke"
+
+    def __init__(self, run: Run, inputs: Inputs) -> None:
+        super().__init__(run, inputs)
+        self._rows: Sequence[object] = []
+
+    def proceed(self) -> None:
+        offers = list(enumerate(self.inputs["offers"]))
+        vault = {"vault": self.inputs["vault"]} if "vault" in self.inputs else {}
+        self._rows = ask_issuers(self.run, offers, vault)
+
+    def build_result(self) -> TaskResult:
+        return {"revoked": self._rows}
+
+
+def ask_issuers(
+    run: Run, offers: Sequence[tuple[int, Mapping[str, Any]]], vault: Mapping[str, object]
+) -> Sequence[Mapping[str, Any]]:
+    """Make each offer, and return the merged rows.
+
+    Args:
+        offers: Each with the index, in the role's ``__keyops_items``, of an item that has its issuer.
+        vault: The option ``vault``; if empty, the archiver's is used.
+    """
+    attempts: list[dict[str, Any]] = []
+    tickets: list[tuple[dict[str, Any], Ticket[TaskResult]]] = []
+    for position, offer in offers:
+        if not offer["certificates"]:
+            continue
+        options = {"reason": "cessationOfOperation", **offer, **vault}
+        result = run.call("issuer_revocation", options, duty=None if vault else "archiver", common=())
+        attempt = {"certificates": offer["certificates"], "result": result}
+        attempts.append(attempt)
+        if result.get("waiting") == "pki":
+            attempt["result"] = _revoke_at_engine(run, offer)
+        elif result.get("waiting") == "authority":
+            tickets.append((attempt, _send_to_ca(run, position, offer)))
+
+    if tickets:
+        run.wait()
+    for attempt, ticket in tickets:
+        attempt["result"] = ticket.answer.reply or ticket.answer.problem
+    return revocation_outcomes.merge(attempts)
+
+
+def _revoke_at_engine(run: Run, offer: Mapping[str, Any]) -> TaskResult:
+    """Revoke at a PKI engine on the server of ``keyops_vault``."""
+    settings = offer["issuer"]["pki"]
+    options = {"certificates": offer["certificates"]}
+    if "mount" in settings:
+        options["mount"] = settings["mount"]
+    return run.call("vault_revocation", options, duty="archiver", common=())
+
+
+def _send_to_ca(run: Run, position: int, offer: Mapping[str, Any]) -> Ticket[TaskResult]:
+    settings = offer["issuer"]["authority"]
+    errand = kinds.RevokeCertificates(
+        host=str(settings.get("host") or ""),
+        label=f"revoke at {settings.get('certificate')}",
+        position=position,
+        certificates=list(offer["certificates"]),
+        reason=offer.get("reason"),
+    )
+    return run.send(errand)

@@ -1,0 +1,210 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The role rotate. The module rotated_keys decides everything, and lists in its ``progress`` what it needs first.
+
+1. The first pass rotates what depends on no intermediate CA in the batch. A host's own CAs come before all else.
+2. Each CA on a host or a token is asked once for its CRL. The reply shows whether the CA has changed.
+3. One more pass for each level of intermediates rotates the keys below them (_rotation/ca_passes.py).
+4. Two more passes switch the keys on shared HSMs (_rotation/shared_switches.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, TypedDict
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants, crl_renewals
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, order, problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import Requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import declared_csrs, services
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped, Ticket
+
+
+class Inputs(TypedDict, total=False):
+    """The role's variables, before the modules validate them."""
+
+    #: The options of rotated_keys.
+    options: dict[str, Any]
+    #: The play has batches, so step 4 is left to a later play with all hosts.
+    defers_shared_keys: bool
+    #: In that later play, the host's result of its batch.
+    earlier_result: TaskResult
+
+
+class Rotate(Routine[Inputs]):
+    """Replace the keys and certificates of a host that are due."""
+
+    name = "rotate"
+
+    def __init__(self, run: Run, inputs: Inputs) -> None:
+        super().__init__(run, inputs)
+        self._options = inputs["options"]
+        self._declared = declarations.read_leniently(self._options["keys"])  # rotated_keys refuses anything else
+        #: The latest result of rotated_keys.
+        self._result: TaskResult = {}
+        #: The errands that renew CRLs, each with the opening of a message for its failure; None until they are sent.
+        self._crl_tickets: list[tuple[str, Ticket[None]]] | None = None
+        self._problems: list[Problem] = []
+        has_tasks = "notify_tasks" in self._options
+        settings = services.Settings(self._options.get("issuer"), has_tasks, self._options.get("settling_time"))
+        self._services = services.Services(run, self._declared, settings)
+
+    def proceed(self) -> None:
+        if "earlier_result" in self.inputs:
+            self._result = self.run.remember(lambda: self.inputs["earlier_result"])
+            self.run.has_changed = self._result["changed"]
+            self._crl_tickets = []
+            self._switch_shared_keys()
+            return
+        self._run_pass({})  # 1
+        self._await_crls()  # 2
+        self._rotate_below_cas()  # 3
+        if not self.inputs.get("defers_shared_keys"):
+            self._switch_shared_keys()  # 4
+
+    def build_result(self) -> TaskResult:
+        found = [problems.read(self._result)] if "error_class" in self._result else []
+        found += self._problems
+        for context, ticket in self._crl_tickets or ():
+            if ticket.answer.problem:
+                found.append(problems.add_context(ticket.answer.problem, context, HostError))
+        return {
+            **select_values(self._result),
+            "changed": self.run.has_changed,  # keyops_rotation covers all tasks of the role
+            "services": self._services.describe(),
+            **problems.build_result(found),
+        }
+
+    @property
+    def _progress(self) -> Mapping[str, Any]:
+        """The state of the rotation; empty if nothing is left to do."""
+        progress: Mapping[str, Any] = self._result.get("progress", {})
+        return progress
+
+    def _run_pass(self, previous: Mapping[str, Any]) -> None:
+        """Call rotated_keys and do what it requests, until it needs nothing more for this pass."""
+        self._call(previous)
+        while self._progress:
+            if self._crl_tickets is None and not self._has_unfinished_ca():
+                self._send_crl_errands()
+            requests = Requests(**self._progress["requests"])
+            certify_problems = self._certify(requests)
+            notification = self._notify(requests)
+            if not requests.resumes:
+                return
+            if not (requests.waiting or requests.uncertified or requests.served):
+                self.run.wait_for_round()  # it may need the results of the other hosts
+            self._call({"progress": self._progress, "certify_problems": certify_problems, "notification": notification})
+
+    def _call(self, previous: Mapping[str, Any]) -> None:
+        result = self.run.call("rotated_keys", {**self._options, "previous": previous}, duty="archiver")
+        if result.get("failed") and "progress" not in result:
+            self._stop(result)
+        self._result = result
+
+    def _stop(self, result: TaskResult) -> None:
+        failure = {**select_values(result), **problems.read(result), "failed": True}
+        failure.pop("progress", None)
+        raise Stopped({**failure, "changed": self.run.has_changed, "services": self._services.describe()})
+
+    def _has_unfinished_ca(self) -> bool:
+        """Return whether this pass may still change one of the host's own CAs."""
+        if not self._progress["requests"]["resumes"]:
+            return False
+        keys = self._progress["keys"]
+        cas = [item.key for item in self._declared if item.usage == "certificate_signing"]
+        return any(not keys.get(key, {}).get("is_stopped") for key in cas)
+
+    def _certify(self, requests: Requests) -> dict[str, str]:
+        """Obtain the requested certificates, and return by key why one has failed."""
+        if requests.resumes:
+            # rotated_keys evaluates the files that these tasks leave, so their answers are not needed.
+            for to_certify in requests.uncertified:
+                variables = {"keyops_to_certify": to_certify}
+                self.run.send(kinds.RunIssuerTasks(path=self._options["certify_tasks"], variables=variables))
+        issuer = self._options.get("issuer")
+        certification = Certification(self.run, issuer, self._describe_records)
+        if not issuer and "certify_tasks" in self._options:  # those tasks then also renew certificates
+            issuer = {"tasks": self._options["certify_tasks"]}
+        certification.obtain(declared_csrs.describe(self._declared, requests.waiting, issuer))
+        if requests.resumes and requests.uncertified:
+            self.run.wait()
+        return certification.list_causes()
+
+    def _describe_records(self, csrs: Sequence[WaitingCsr]) -> Mapping[str, Any]:
+        rows = [{**csr.row, "renew": False, "replaces": None} for csr in csrs]  # options of key_certificate alone
+        certified = declarations.read([csr.item for csr in declared_csrs.describe(self._declared, rows)])
+        return declared_csrs.describe_records(self._options, self._declared, certified, self.run.warn)
+
+    def _notify(self, requests: Requests) -> Mapping[str, Any]:
+        """Notify the requested services, and return what key_services has observed."""
+        if not requests.served:
+            return {}
+        result = self._services.notify(requests.served, requests.announced, requests.handlers)
+        if "notification" not in result:
+            self._stop({**self._result, **problems.read(result)})
+        notification: Mapping[str, Any] = result["notification"]
+        return notification
+
+    def _send_crl_errands(self) -> None:
+        """Have the next wait also renew the CRLs, once every host has finished the first pass over its CAs."""
+        self.run.stage = order.below_cas(1)
+        self._crl_tickets = []
+        if not self._progress["crls"]:
+            return
+        default_issuer = self._options.get("issuer")
+        try:
+            declared_keys.require_valid(self._declared)
+            renewals = crl_renewals.list_renewals(self._declared, default_issuer)
+        except OptionError as error:
+            self._problems.append(problems.add_context(problems.of_error(error), "the CRLs were not renewed"))
+            return
+        for renewal in renewals:
+            position = renewal["key_index"]
+            issuer: Any = self._declared[position].choose_issuer(default_issuer)
+            host = str(issuer["authority"].get("host") or "")
+            certificate = issuer["authority"].get("certificate")
+            errand = kinds.RenewCrl(
+                host=host,
+                label=f"CRL of {certificate}",
+                batch=f"CRL {self.run.scope} {renewal['ca']}",
+                position=position,
+                days=renewal["days"],
+                dependants=self._progress["dependants"],
+            )
+            context = f"the CA {certificate} on {host or 'the controller'} cannot renew its CRL"
+            self._crl_tickets.append((context, self.run.send(errand)))
+
+    def _await_crls(self) -> None:
+        """Wait for the CRLs, unless an earlier wait has. A host with nothing else to do then usually needs no task."""
+        if not self._crl_tickets:
+            return
+        has_shared_keys = self._progress.get("needs_pass") and not self.inputs.get("defers_shared_keys")
+        self.run.wait(is_final=not (has_shared_keys or self._list_keys_below_cas()))
+
+    def _list_keys_below_cas(self) -> list[str]:
+        if not self._progress:
+            return []
+        return ca_dependants.list_waiting(self._progress["dependants"], self._progress["ca_level"])
+
+    def _rotate_below_cas(self) -> None:
+        while self.run.remember(self._list_keys_below_cas):
+            self.run.stage = order.below_cas(self._progress["ca_level"] + 1)
+            self.run.wait()
+            self._run_pass({"progress": self._progress, "starts_ca_pass": True})
+
+    def _switch_shared_keys(self) -> None:
+        for stage in (order.JOIN_SHARED_KEYS, order.SWITCH_SHARED_KEYS):
+            if self._progress.get("needs_pass"):
+                self.run.stage = stage
+                self.run.wait()
+                self._run_pass({"progress": self._progress})

@@ -1,0 +1,160 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Let a routine be written as one sequence of steps, although Ansible runs it in several tasks.
+
+A routine calls modules, sends errands and waits. ``wait`` ends the present task. The next task starts the routine from
+its beginning again, and a *journal* supplies the results of the earlier calls and waits, so nothing is done twice.
+
+A routine must therefore decide only from its inputs and from what ``Run`` returns. It passes anything else that may
+change between tasks through ``remember``.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Generic, TypeVar
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import Entry, PlayAccess
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import order, problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Pause
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import Answer, Errand, ReplyT
+
+ValueT = TypeVar("ValueT")
+#: The name and the result of each step so far, as JSON values.
+Journal = list[tuple[str, Any]]
+
+WAIT = "wait"
+
+
+class Paused(Exception):
+    """Ends a task whose routine waits."""
+
+    def __init__(self, pause: Pause) -> None:
+        super().__init__()
+        self.pause = pause
+
+
+class Stopped(Exception):
+    """Fails a task at once, because its host or the vault has failed and no other key can be served."""
+
+    def __init__(self, result: TaskResult) -> None:
+        super().__init__()
+        self.result = result
+
+
+class Ticket(Generic[ReplyT]):
+    """An errand that was sent. It has its answer after the next wait."""
+
+    def __init__(self, errand: Errand[ReplyT]) -> None:
+        self.errand = errand
+        self.answer: Answer[ReplyT] = Answer()
+
+
+class Run:
+    """The steps of one routine on one host.
+
+    Attributes:
+        stage: The stage at which the next wait ends (_errands/order.py).
+        scope: A name that only the hosts in the same run of the same routine share.
+        has_changed: Whether any call so far has made a change, in this task or an earlier one.
+    """
+
+    def __init__(self, play: PlayAccess, common_options: Mapping[str, Any], journal: Journal, scope: str) -> None:
+        self.play = play
+        self.stage = order.FIRST
+        self.scope = scope
+        self.has_changed = False
+        self._common_options = common_options
+        self._journal = journal
+        self._position = 0
+        self._reached_stage = order.FIRST
+        self._tickets: list[Ticket[Any]] = []
+
+    def call(
+        self,
+        module: str,
+        options: Mapping[str, Any],
+        duty: str | None = None,
+        common: Sequence[str] = ("state_dir", "policy"),
+        entry: Entry | None = None,
+    ) -> TaskResult:
+        """Run a module once, and return its result, even if that is a failure.
+
+        Args:
+            duty: The module gets the vault with this login. Only then is that evaluated.
+            common: The task's own options that the module gets too.
+            entry: See ``PlayAccess.run_module``.
+        """
+
+        def run_module() -> TaskResult:
+            shared = {name: self._common_options[name] for name in common if name in self._common_options}
+            try:
+                vault = self.play.select_vault(duty) if duty else {}
+            except OptionError as error:
+                return {"changed": False, "failed": True, **problems.of_error(error)}
+            return self.play.run_module(module, {**shared, **vault, **options}, entry)
+
+        result = self._take_step(module, run_module)
+        self.has_changed |= bool(result.get("changed"))
+        return result
+
+    def get_common_option(self, name: str) -> Any:
+        """Return one of the task's options that all routines have, or None."""
+        return self._common_options.get(name)
+
+    def remember(self, read: Callable[[], ValueT]) -> ValueT:
+        """Return the JSON value that ``read`` gave when the routine first came here."""
+        return self._take_step("remember", read)
+
+    def warn(self, warning: str) -> None:
+        """Display a warning, unless an earlier task has come this far."""
+        if self._position == len(self._journal):
+            self.play.warn(warning)
+
+    def send(self, errand: Errand[ReplyT]) -> Ticket[ReplyT]:
+        """Have the next wait run an errand."""
+        ticket = Ticket(errand)
+        self._tickets.append(ticket)
+        return ticket
+
+    def wait(self, is_final: bool = False) -> None:
+        """Wait until the errands are answered, and all hosts have finished the earlier stages. See ``Pause``."""
+        if self._tickets or self.stage > self._reached_stage:
+            self.wait_for_round(is_final)
+
+    def wait_for_round(self, is_final: bool = False) -> None:
+        """Wait as ``wait`` does, and at least until the other hosts have finished the present task."""
+
+        def pause() -> list[dict[str, Any]]:
+            raise Paused(Pause([ticket.errand for ticket in self._tickets], self.stage, is_final))
+
+        answers = self._take_step(WAIT, pause)
+        if len(answers) != len(self._tickets):
+            raise _explain_changed_inputs()
+        for ticket, answer in zip(self._tickets, answers, strict=True):
+            ticket.answer = Answer(**answer)
+        self._tickets = []
+        self._reached_stage = self.stage
+
+    def _take_step(self, name: str, perform: Callable[[], ValueT]) -> ValueT:
+        """Return a step's result from the journal, after performing the step if no earlier task has."""
+        if self._position == len(self._journal):
+            self._journal.append((name, perform()))
+        recorded_name, result = self._journal[self._position]
+        if recorded_name != name:
+            raise _explain_changed_inputs()
+        self._position += 1
+        # A copy, in the form in which later tasks will get it.
+        copy: ValueT = json.loads(json.dumps(result, default=str))
+        return copy
+
+
+def _explain_changed_inputs() -> StateError:
+    return StateError(
+        "the role's variables have changed while it ran; keep them unchanged in your tasks, and run again"
+    )

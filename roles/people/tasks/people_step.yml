@@ -1,0 +1,31 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+---
+# Takes __keyops_answers after the histories: the progress so far, and their results.
+- name: Make the keys match the list
+  keyops.lifecycle._people:
+    resumes: "{{ __keyops_routine | default('') == 'people' }}"
+    inputs:
+      options:
+        people: "{{ keyops_people }}"
+        keys: "{{ keyops_people_keys }}"
+        issuer: "{{ keyops_issuer }}"
+        passwords_to: "{{ keyops_people_passwords_to | default(omit, true) }}"
+        plaintext_pages: "{{ keyops_people_plaintext_pages }}"
+        directory: "{{ keyops_people_dir | default(omit, true) }}"
+        ahead: "{{ keyops_rotate_ahead }}"
+        keep_valid: "{{ keyops_people_keep_valid }}"
+        departures: "{{ keyops_people_departures | default(omit, true) }}"
+        resend: "{{ keyops_people_resend | default([], true) }}"
+        new_device: "{{ keyops_people_new_device | default([], true) }}"
+        lost_device: "{{ keyops_people_lost_device | default([], true) }}"
+        reason: "{{ keyops_reason | default(omit, true) }}"
+        revoked_by_hand: "{{ keyops_revoked_by_hand | default([], true) }}"
+        previous: "{{ __keyops_answers.progress | default(omit) }}"
+        history_results: "{{ __keyops_answers.history_results | default(omit) }}"
+        recovery_groups: "{{ keyops_recovery_groups }}"
+        minimum_threshold: "{{ keyops_minimum_threshold }}"
+    policy: "{{ keyops_policy | default(omit) }}"
+    state_dir: "{{ keyops_state_dir | default(omit) }}"
+  register: __keyops_people
