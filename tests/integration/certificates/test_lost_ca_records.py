@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.filter.revocation_offers impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -235,7 +236,7 @@ def test_the_same_notes_are_read_again_only_for_a_due_crl(site, monkeypatch):
     site.provision("stolen")
     site.compromise("stolen")
     assert not site.refresh()["changed"]
-    monkeypatch.setattr(key_notes, "read_revoked_certificates", pytest.fail)
+    monkeypatch.setattr(certificate_standing, "list_revoked_in_incidents", pytest.fail)
     site.provision("www")
     assert not site.rotate("www").get("failed")
     site.controller.calls.clear()

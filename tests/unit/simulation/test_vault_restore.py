@@ -13,7 +13,7 @@ import pytest
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 pytestmark = pytest.mark.system
@@ -55,7 +55,7 @@ def test_a_stolen_key_that_the_backup_never_knew_stays_banned_and_revoked(simula
     succeed(world, "merge", keyops_vault_copy=newer, keyops_accept_rollback="disk failure")
 
     with open_vault({"path": str(world.vault_path)}) as vault:
-        assert len(key_notes.read_revoked_certificates(vault)) == 1
+        assert len(certificate_standing.list_revoked_in_incidents(vault)) == 1
     Path(item["key"]).write_bytes(stolen)
     assert "permanently banned" in play(world, "provision").message
 
