@@ -3,6 +3,10 @@
 ---
 last_release: "d78ad33"
 
+# The private variables that a scenario reads, and that have another name today.
+private_variables:
+  __keyops_initialized_tokens: __keyops_provisioned.tokens
+
 # By release, the tests and scenarios that must fail, because they expect a wrong result or allow no addition.
 differences:
   "6be15c1":

@@ -213,7 +213,8 @@ class Certification:
         issued = [(order, reply) for order, reply in replies if reply is not None]
         if not issued:
             return
-        options = dict(self._describe_records([order.csr for order, _reply in issued]))
+        options: dict[str, Any] = {"key_owner": self._run.play.host}  # required, but used only for records
+        options.update(self._describe_records([order.csr for order, _reply in issued]))
         options["certify"] = [{**order.options, **reply} for order, reply in issued]
         result = self._run.call("provisioned_keys", options, duty="archiver")
 

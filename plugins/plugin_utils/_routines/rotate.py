@@ -114,7 +114,10 @@ class Rotate(Routine[Inputs]):
     def _stop(self, result: TaskResult) -> None:
         failure = {**select_values(result), **problems.read(result), "failed": True}
         failure.pop("progress", None)
-        raise Stopped({**failure, "changed": self.run.has_changed, "services": self._services.describe()})
+        failure["changed"] = self.run.has_changed
+        if self._services.is_down:
+            failure["services"] = self._services.describe()
+        raise Stopped(failure)
 
     def _has_unfinished_ca(self) -> bool:
         """Return whether this pass may still change one of the host's own CAs."""

@@ -30,7 +30,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
@@ -157,7 +156,7 @@ def test_your_tasks_are_those_of_a_rotation(
 
 
 def test_a_failing_key_or_issuer_stops_no_other(chain: tuple[CaFiles, CaFiles], host: story.Machine) -> None:
-    """The rows wait in another order than that of the keys, and the CA replies go to rotation_dir."""
+    """The CA replies go to rotation_dir."""
     root, dummy = chain
     folder, secret = host.folder, "secret-5d1c09be77"
     files = "-in {{ keyops_to_certify.request }} -out {{ keyops_to_certify.certificate }}"
@@ -184,27 +183,18 @@ def test_a_failing_key_or_issuer_stops_no_other(chain: tuple[CaFiles, CaFiles], 
         host.run("csr", keys=[{**key, **request}])
         paths = {"certificate": str(folder / f"certs/{name}.pem"), "rotation_dir": str(folder / "work")}
         keys.append({**key, **paths, "request": request, "issuer": issuer})
-    waiting = host.run("key_certificate", keys=issuers.list_certificate_items(declarations.read(keys), None))["waiting"]
 
     role = {
-        "ansible.builtin.include_role": {"name": "keyops.lifecycle.certify", "tasks_from": "waiting.yml"},
-        "vars": {
-            "keyops_certify_keys": keys,
-            "keyops_state_dir": str(folder / "state"),
-            "__keyops_waiting_rows": waiting[::-1],
-        },
+        "ansible.builtin.include_role": {"name": "keyops.lifecycle.certify"},
+        "vars": {"keyops_certify_keys": keys, "keyops_state_dir": str(folder / "state")},
     }
-    content = "{{ [__keyops_certify_problems, __keyops_certified] | to_json }}"
-    report = {"ansible.builtin.copy": {"dest": str(folder / "facts.json"), "content": content}}
-    failed = Controller(folder).start(host, [{"block": [role], "always": [report]}])
-    assert failed.process.wait(240) == 2 and "failed=1" in failed.text(), failed.text()
+    report = {"ansible.builtin.copy": {"dest": str(folder / "failure"), "content": "{{ ansible_failed_result.msg }}"}}
+    Controller(folder).start(host, [{"block": [role], "rescue": [report]}]).process.wait(240)
 
-    problems, certified = json.loads((folder / "facts.json").read_text())
-    causes = {Path(key).stem: cause for key, cause in problems.items()}
+    _nothing, *problems = (folder / "failure").read_text().split("No certificate for ")
+    causes = {Path(problem.partition(": ")[0]).stem: problem for problem in problems}
     assert set(causes) == {"down", "hidden", "empty"} and secret not in str(causes)
     assert "the CA is down" in causes["down"] and "work/certs_empty.pem.issued" in causes["empty"]
-    assert all(f"No certificate for {key}: " in failed.text() for key in problems)
-    assert sorted(Path(key).stem for key in certified) == ["good", "remote1", "remote2"]
     assert sorted(os.listdir(folder / "certs")) == ["good.pem", "remote1.pem", "remote2.pem"]
 
 

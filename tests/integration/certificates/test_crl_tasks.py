@@ -26,7 +26,8 @@ WITH_ENV = Path(__file__).parents[2] / "tools/with-env"
 
 def build_key(name: str, ca: CaFiles, **settings: object) -> dict:
     issuer = {"host": "ca1", "key": str(ca.key), "certificate": str(ca.certificate), **settings}
-    return {"key": f"/keys/{name}.key", "request": {"path": f"/keys/{name}.csr"}, "issuer": {"authority": issuer}}
+    key = {"key": f"{ca.folder}/{name}.key", "usage": "authentication", "request": {"path": f"{ca.folder}/{name}.csr"}}
+    return {**key, "issuer": {"authority": issuer}}
 
 
 def create_ca_without_crl(folder: Path) -> CaFiles:
@@ -44,15 +45,16 @@ def create_ca_without_crl(folder: Path) -> CaFiles:
 def run_play(folder: Path, keys_by_host: dict[str, list[dict]], **keywords: object) -> str:
     local = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
     vault = {"path": str(folder / "vault" / "vault.db")}
-    hosts = {name: {"keyops_keys": keys, "keyops_vault": vault} for name, keys in keys_by_host.items()}
+    open_vault({"backend": "sqlite", **vault}).close()
+    hosts = {
+        name: {"keyops_keys": keys, "keyops_vault": vault, "keyops_state_dir": str(folder / name)}
+        for name, keys in keys_by_host.items()
+    }
     (folder / "inventory.json").write_text(json.dumps({"all": {"hosts": {**hosts, "ca1": {}}, "vars": local}}))
+    count = "{{ inventory_hostname }} has {{ message.count('cannot renew') }}: {{ message }}"
     tasks = [
-        {"include_role": {"name": "keyops.lifecycle.certify", "tasks_from": "crls.yml"}},
-        {
-            "debug": {
-                "msg": "{{ inventory_hostname }} has {{ __keyops_crl_problems | length }}: {{ __keyops_crl_problems }}"
-            }
-        },
+        {"block": [{"include_role": {"name": "keyops.lifecycle.rotate"}}], "rescue": [{"debug": {"msg": "rescued"}}]},
+        {"debug": {"msg": count}, "vars": {"message": "{{ keyops_rotation.msg | default('') }}"}},
     ]
     (folder / "play.json").write_text(
         json.dumps([{"hosts": "web*", "gather_facts": False, "tasks": tasks, **keywords}])
@@ -66,7 +68,7 @@ def run_play(folder: Path, keys_by_host: dict[str, list[dict]], **keywords: obje
     return " ".join((done.stdout + done.stderr).split())
 
 
-def test_each_ca_is_asked_once_and_no_host_fails(tmp_path: Path) -> None:
+def test_each_ca_is_asked_once_and_only_its_hosts_fail(tmp_path: Path) -> None:
     due = create_ca_without_crl(tmp_path / "due")
     broken = create_ca_without_crl(tmp_path / "broken")
     broken.key.unlink()

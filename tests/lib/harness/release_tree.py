@@ -49,6 +49,15 @@ def write_files(commit: str, tree: Path) -> None:
     agent_command.symlink_to(CHECKOUT / "tests/tools/keyops-agent")
 
 
+def rename_private_variables(tree: Path, names: dict[str, str]) -> None:
+    """Make the release's scenarios read today's private variables, which are outside the promise to users."""
+    for path in tree.glob("molecule/**/*.yml"):
+        text = path.read_text()
+        for old, new in names.items():
+            text = text.replace(old, new)
+        path.write_text(text)
+
+
 def install_environment(tree: Path) -> None:
     """Give the checkout its own virtual environment, in which the release's helpers are importable."""
     for name in _SHARED:

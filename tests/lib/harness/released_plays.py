@@ -36,12 +36,14 @@ class Difference:
         fails_with: A text in the failure, so that the entry hides no other one.
         corrects: The wrong result that the test expects.
         adds: Or else the new file, task or playbook for which the test leaves no room.
+        reads: Or else the private task file, the names or number of tasks, or the wording that the test expects.
     """
 
     test: str
     fails_with: str
     corrects: str = ""
     adds: str = ""
+    reads: str = ""
 
 
 @dataclass(frozen=True)
@@ -148,7 +150,7 @@ def _resolve_commit(release: str) -> str:
 
 def _print_summary(results: list[Result], differences: list[Difference], problems: list[str]) -> None:
     for difference in differences:
-        print(f"Listed difference: {difference.test}: {difference.corrects or difference.adds}")
+        print(f"Listed difference: {difference.test}: {difference.corrects or difference.adds or difference.reads}")
     for problem in problems:
         print(f"\n{problem}")
     skipped = sum(result.is_skipped for result in results)
@@ -169,6 +171,7 @@ def main() -> int:
     tree = CHECKOUT / ".build/plays" / commit
     release_tree.stop_hosts(tree)
     release_tree.write_files(commit, tree)
+    release_tree.rename_private_variables(tree, settings["private_variables"])
 
     names = options.only or settings["tests"]
     available = list_parts(tree, names)

@@ -62,7 +62,8 @@ def test_the_settings_name_the_last_recorded_release_and_explain_each_difference
     for entries in settings["differences"].values():
         for entry in entries:
             difference = Difference(**entry)
-            assert difference.fails_with and bool(difference.corrects) != bool(difference.adds)
+            reasons = [reason for reason in (difference.corrects, difference.adds, difference.reads) if reason]
+            assert difference.fails_with and len(reasons) == 1
 
 
 @pytest.mark.full
