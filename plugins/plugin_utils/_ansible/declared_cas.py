@@ -23,7 +23,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     run_logins,
     run_notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+    iterate_host_variables,
+    read_host_variables,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 
 _LOCAL_CONNECTIONS = ("local", "ansible.builtin.local")
@@ -148,6 +151,23 @@ class DeclaredCas:
             "issuer.authority.certificate to the path of its certificate"
         )
 
+    def may_declare_key(self, host: str, key: str) -> bool:
+        """Return whether a host has an item for the key at this location, in any form.
+
+        If plays pass the keys instead of the inventory, any of its hosts may have one.
+        """
+        is_own = host == self._own_host
+        if not is_own and host not in self._hosts:
+            return False
+        visible = self._variables if is_own else read_host_variables(self._own_host, self._variables)
+        if "keyops_keys" not in visible:
+            return True
+        try:
+            items = self._open_scope(host).read_items("keyops_keys", ("key", "state"))
+        except OptionError:  # the host's own tasks report it
+            return False
+        return any(_declares_key(item, KeyLocation.parse(key).identity) for item in items)
+
     def _find_host(self, key: str) -> str | None:
         """Return a host that declares a CA with this key, preferably one that is the controller."""
         if self._is_local and self._read_item(self._own_host, key):
@@ -211,7 +231,12 @@ def _declares_ca(item: Mapping[str, object], key: str) -> bool:
     """Return whether an unvalidated item declares a CA whose key's location has this identity."""
     purpose = item.get("purpose")
     purposes = purpose if isinstance(purpose, list) else [purpose]
-    if [str(name).lower() for name in purposes] != ["ca"] or str(item.get("state")).lower() == "absent":
+    return [str(name).lower() for name in purposes] == ["ca"] and _declares_key(item, key)
+
+
+def _declares_key(item: Mapping[str, object], key: str) -> bool:
+    """Return whether an unvalidated item declares that a key exists whose location has this identity."""
+    if str(item.get("state")).lower() == "absent":
         return False
     return KeyLocation.parse(str(item.get("key"))).identity == key
 

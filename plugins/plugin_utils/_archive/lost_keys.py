@@ -15,7 +15,7 @@ from __future__ import annotations
 import json
 import shlex
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, final
 
@@ -244,20 +244,25 @@ def record_locations(vault: Vault, host: str, keys: Mapping[str, str], previous:
 
 
 def fail_if_any(
-    host: ManagedHost, action: str, lost: Mapping[str, str], outcome: OutcomeT, ca_keys: Collection[str] = ()
+    host: ManagedHost,
+    action: str,
+    lost: Mapping[str, str],
+    outcome: OutcomeT,
+    ca_messages: Mapping[str, str] | None = None,
 ) -> OutcomeT:
     """Return the outcome for the other keys, with the failure ``KeyLost`` if any key is missing from the host.
 
     Args:
         action: That of the event which records the failure.
         lost: The IDs of the lost keys, by path or PKCS#11 URI.
-        ca_keys: The locations of the keys that are lost without being archived (unarchived_keys.py).
+        ca_messages: By location, the messages for those keys that are lost without being archived.
     """
     if not lost:
         return outcome
 
-    messages = [_describe_lost_ca_key(key, key_id) for key, key_id in lost.items() if key in ca_keys]
-    archived = {key: key_id for key, key_id in lost.items() if key not in ca_keys}
+    ca_messages = ca_messages or {}
+    messages = list(ca_messages.values())
+    archived = {key: key_id for key, key_id in lost.items() if key not in ca_messages}
     if archived:  # last, since it ends in a command
         messages.append(format_message(host.vault, host.name, host.inventory, archived))
     error = KeyLost(advise_merge(host.vault) + " ".join(messages))
@@ -278,7 +283,12 @@ def advise_merge(vault: Vault | None) -> str:
     return f"Merge first: the key may have been removed or its host retired since a backup, and {rollback}. "
 
 
-def _describe_lost_ca_key(key: str, key_id: str) -> str:
+def offer_replacement(key: str, key_id: str) -> str:
+    """Return the remedy that gives up a lost key."""
+    return offer(_REPLACEMENT, "set_option", key=key, option="lost", value="replace", key_id=key_id)
+
+
+def describe_lost_ca_key(key: str, key_id: str) -> str:
     """Return the error message for a CA's key that is missing."""
     if KeyLocation.parse(key).file:
         holder = "file"
@@ -286,7 +296,7 @@ def _describe_lost_ca_key(key: str, key_id: str) -> str:
     else:
         holder = "token"
         bring_back = offer("Attach the token that has it, and run this again", "correct")
-    start_anew = offer(_REPLACEMENT, "set_option", key=key, option="lost", value="replace", key_id=key_id)
+    start_anew = offer_replacement(key, key_id)
     return (
         f"A CA's key is lost, and no replacement was generated in its place: {key} (key {key_id[:16]}...). The other "
         f"keys were processed. A signing key is never archived. {bring_back}. If that {holder} is gone for good, "
@@ -314,9 +324,7 @@ def format_message(vault: Vault | None, host: str, inventory: Sequence[str], los
     else:
         headline = f"{len(descriptions)} keys are lost, and no replacement was generated in their places"
     for key, key_id in lost.items():
-        offer(
-            _REPLACEMENT, "set_option", key=age_locations.get_file(key), option="lost", value="replace", key_id=key_id
-        )
+        offer_replacement(age_locations.get_file(key), key_id)
     remedy = _format_remedy(vault, host, inventory, lost, revisions)
     return (
         f"{headline}: {'; '.join(descriptions)}. The other keys were processed. "

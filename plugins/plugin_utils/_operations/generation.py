@@ -7,7 +7,8 @@
 1. Refuse a vault that is not writable, before the host generates a key. Send the host the locations at which archived
    keys are expected: a key that is missing there is lost, and no other key is generated for it (lost_keys.py).
    The same applies to a CA's key (unarchived_keys.py), and to a key that other hosts share (hsm_sharers.py).
-   A key is also lost if a former key is back in its place (displaced_keys.py).
+   A key is also lost if a former key is back in its place (displaced_keys.py), and a root if its item has moved
+   without it (undeclared_roots.py).
 2. Refuse what the policy forbids, before anything changes. The host then does its work in one pass.
 3. The host leaves unchanged, and reports, the keys to remove or replace that may have encrypted data. They are
    destroyed, in one more call, only if the current agents can recover them (removal_check.py). So are keys on tokens,
@@ -66,6 +67,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     observed_keys,
     token_users,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.known_roots import KnownRoot
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_conflicts import require_not_archived
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_register import (
     SIGNING_USAGES,
@@ -77,6 +79,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations impor
     former_names,
     hsm_sharers,
     unarchived_keys,
+    undeclared_roots,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import derived_removals, token_removal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
@@ -99,6 +102,7 @@ class Generation(KeyJob[protocol.KeyItem]):
         presealing: How the host seals the keys that it generates in memory.
         to_archive: The locations on tokens whose keys the task archives next.
         to_split: The locations whose keys the task archives next with secret sharing.
+        roots: The roots among the keys; None if the task does not know their names.
     """
 
     recovery_groups: Sequence[Any]
@@ -110,6 +114,7 @@ class Generation(KeyJob[protocol.KeyItem]):
     presealing: Presealing | None = field(default=None, repr=False)
     to_archive: Collection[str] = ()
     to_split: Collection[str] = ()
+    roots: undeclared_roots.DeclaredRoots | None = None
 
 
 class _NamesakesFound(Exception):
@@ -164,6 +169,9 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
     expected = _release_identities(host, waived, expected)
     with host.log.refusals_recorded("provision", []):
         _refuse_unarchivable(job, expected)
+        moved_roots = _find_moved_roots(job, expected)
+        root_ids = {location: root.key_id for location, root in moved_roots.items()}
+        expected = replace(expected, in_task={**expected.in_task, **root_ids})
         reply, expected = _change_keys(job, expected)  # 2, 3
 
     outcome: Outcome[protocol.Row] = Outcome.of_reply(reply)
@@ -217,8 +225,31 @@ def _generate(job: Generation) -> Outcome[protocol.Row]:
 
     lost = expected.find_lost(reply.results)
     ca_locations = {*ca_keys, *(item["key"] for item in job.items if item["certificate_authority"])}
-    outcome = lost_keys.fail_if_any(host, "provision", lost, outcome, ca_locations)
+    ca_messages = {}
+    for location, key_id in lost.items():
+        if location in moved_roots:
+            ca_messages[location] = undeclared_roots.explain(location, moved_roots[location])
+        elif location in ca_locations:
+            ca_messages[location] = lost_keys.describe_lost_ca_key(location, key_id)
+    outcome = lost_keys.fail_if_any(host, "provision", lost, outcome, ca_messages)
     return _fail_for_displaced(host, refused.values(), outcome)
+
+
+def _find_moved_roots(job: Generation, expected: lost_keys.ExpectedKeys) -> dict[str, KnownRoot]:
+    """Return, by location, the known roots in whose place the host would generate a key.
+
+    The host is asked only about locations at which the vault expects no key, and the vault is searched only for those
+    that are empty.
+    """
+    vault = job.host.vault
+    if vault is None or job.roots is None:
+        return {}
+    unknown = {item["key"] for item in job.items}.intersection(job.roots.subjects).difference(expected.in_task)
+    if not unknown:
+        return {}
+    reply, _expected = _call_host(job, expected, {"announce": True})
+    missing = [row["key"] for row in reply.results if row["key"] in unknown and row["action"] == "created"]
+    return undeclared_roots.find(vault, job.roots, missing)
 
 
 def _list_kept_keys(job: Generation, reply: _Reply, held: Mapping[str, str]) -> list[displaced_keys.FoundKey]:

@@ -59,6 +59,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.certification import Certified
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import HOST_WIDE, Isolated
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.undeclared_roots import (
+    DeclaredRoots,
+    MayDeclare,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import csr_drafts, pass_results
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_inspections import PassInspections
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
@@ -82,12 +86,14 @@ class PassSettings:
     Attributes:
         ca_obstacles: See ``Certification``.
         fatal_at_first: The errors that are fatal in step 1.
+        may_declare: Tells what the inventory declares, if the pass may generate a root.
     """
 
     archiving: key_archive.ArchiveSettings = field(repr=False)
     placement: Placement
     ca_obstacles: Mapping[str, str] = field(default_factory=dict)
     fatal_at_first: ErrorClasses = HOST_WIDE
+    may_declare: MayDeclare | None = field(default=None, repr=False)
 
 
 class ProvisioningPass:
@@ -193,6 +199,8 @@ class ProvisioningPass:
             to_split = [item["key"] for item in self._items["key_archive"]]
         if 0 < len(to_split) < len(self._items["private_key"]):  # the other keys need one library less
             fatal = tuple(error_class for error_class in fatal if error_class is not MissingLibrary)
+        may_declare = self._settings.may_declare
+        roots = DeclaredRoots.select(self._items, may_declare) if may_declare else None
 
         def generate(items: Sequence[private_key.KeyItem]) -> Outcome[private_key.Row]:
             job = generation.Generation(
@@ -204,6 +212,7 @@ class ProvisioningPass:
                 presealing=self._plan_presealing(items),
                 to_archive=self._list_token_keys_to_archive(),
                 to_split=to_split,
+                roots=roots,
             )
             return generation.generate(job)
 

@@ -161,7 +161,8 @@ def _build_job(task: _Task, connection: ProvisioningConnection, cas: DeclaredCas
         new_cas = ca_order.plan_new_cas(task.params["certify"], cas, task.playbook_dir)
         items["key_certificate"] = new_cas.items
         ca_obstacles = new_cas.obstacles
-    settings = PassSettings(task.params, Placement(expected), ca_obstacles, fatal_at_first=_MISTAKES)
+    may_declare = None if cas is None else cas.may_declare_key
+    settings = PassSettings(task.params, Placement(expected), ca_obstacles, _MISTAKES, may_declare)
     return Provisioning(host, connection, items, settings)
 
 
