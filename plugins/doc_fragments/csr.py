@@ -50,6 +50,8 @@ options:
             C(openssl req -subj) is also accepted.
           - RFC 5280 limits the values. A common name has at most 64 characters, and C(emailAddress) and C(DC) are
             ASCII. Write domains in their C(xn--) form.
+          - With O(keys[].certificate_authority), C({key_id}) in a value becomes the first 16 digits of the key's ID,
+            so that each key of the CA has its own name.
           - If omitted, the CSR has an empty subject and O(keys[].subject_alt_name) is required.
         type: raw
       subject_alt_name:

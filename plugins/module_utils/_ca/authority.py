@@ -4,8 +4,8 @@
 """Check CSRs against a CA's limits (RFC 5280 section 4.2.1), and prepare certificates. Nothing here signs.
 
 The limits come from the CA's certificate and from its issuers in the same file: expiry, path length, name constraints
-and extended key usages. A certificate has the content of its CSR. An extension is copied only if it is known here or
-the CA's operator has allowed it.
+and extended key usages. A certificate has the content of its CSR, except as ``name_constraints.choose_subject``
+describes. An extension is copied only if it is known here or the CA's operator has allowed it.
 
 With cross-signed certificates, the CA lasts as long as its longest-lived path. The other limits of all currently valid
 paths apply, so that a certificate is valid under each root.
@@ -17,6 +17,7 @@ import datetime
 import itertools
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
@@ -28,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import key_id_placeholder, times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
     certificate_parts,
@@ -59,8 +60,6 @@ except ImportError as error:
 BACKDATING = datetime.timedelta(hours=1)
 #: The time to replace a CA and to have clients trust its successor. A short-lived CA gets a third of its lifetime.
 _EXPIRY_NOTICE = datetime.timedelta(days=90)
-#: In a URL option, this stands for the first 16 digits of the CA's key ID, so that each key has its own URLs.
-KEY_ID_PLACEHOLDER = "{key_id}"
 _KNOWN_EXTENSIONS = ("KeyUsage", "ExtendedKeyUsage", "SubjectAlternativeName", "BasicConstraints", "TLSFeature")
 
 
@@ -181,11 +180,12 @@ class CertificateAuthority:
         """
         csr, content = _parse_csr(csr_pem, self._allowed_extensions, possession_verified, supplement)
         extensions = foreign_csrs.list_extensions(csr, content) if supplement else list(csr.extensions)
+        content = replace(content, subject=self._choose_subject(extensions, content))
         self._check_constraints(extensions, content)
 
         not_before, not_after = compute_validity(days, self)
         builder = x509.CertificateBuilder(
-            self.chain[0].subject, csr.subject, csr.public_key(), x509.random_serial_number()
+            self.chain[0].subject, content.subject, csr.public_key(), x509.random_serial_number()
         )
         builder = builder.not_valid_before(not_before).not_valid_after(not_after)
 
@@ -196,7 +196,9 @@ class CertificateAuthority:
         replaced_oids.append(x509.BasicConstraints.oid)
         for extension in extensions:
             if extension.oid not in replaced_oids:
-                builder = builder.add_extension(extension.value, extension.critical)
+                # RFC 5280 section 4.2.1.6
+                replaces_subject = extension.oid == x509.SubjectAlternativeName.oid and not list(content.subject)
+                builder = builder.add_extension(extension.value, extension.critical or replaces_subject)
 
         path_length = content.path_length
         if content.certificate_authority and path_length is None:
@@ -208,6 +210,15 @@ class CertificateAuthority:
             builder = builder.add_extension(value, critical=False)
         return content.key_id, builder
 
+    def _choose_subject(self, extensions: Sequence[x509.Extension[Any]], content: csr_profiles.Content) -> x509.Name:
+        """Return the CSR's subject, without an IP address that the chain's name constraints do not allow there."""
+        subject = content.subject
+        for certificate in self.chain:
+            constraints = _get_extension(certificate, x509.NameConstraints)
+            if constraints and not content.certificate_authority:
+                subject = name_constraints.choose_subject(subject, _list_alt_names(extensions), constraints)
+        return subject
+
     def _check_constraints(self, extensions: Sequence[x509.Extension[Any]], content: csr_profiles.Content) -> None:
         """Raise IssuerRefused if a CSR violates the chain's path length, name constraints or extended key usages."""
         path_length = self._find_path_length()
@@ -217,9 +228,7 @@ class CertificateAuthority:
             remedy = offer(f"set path_length to at most {path_length}", "correct")
             raise IssuerRefused(f"the CA's own path length does not permit {content.path_length}; {remedy}")
 
-        values = {extension.oid: extension.value for extension in extensions}
-        alt_names = values.get(x509.SubjectAlternativeName.oid)
-        names = name_constraints.list_constrained_names(content.subject, list(alt_names or ()))
+        names = name_constraints.list_constrained_names(content.subject, _list_alt_names(extensions))
         for certificate in self.chain:
             constraints = _get_extension(certificate, x509.NameConstraints)
             if constraints:
@@ -257,6 +266,11 @@ class CertificateAuthority:
         return certificate_signing.build_authority_key_identifier(self.chain[0].public_key(), self.chain[0])
 
 
+def _list_alt_names(extensions: Sequence[x509.Extension[Any]]) -> list[x509.GeneralName]:
+    values = {extension.oid: extension.value for extension in extensions}
+    return list(values.get(x509.SubjectAlternativeName.oid, ()))
+
+
 def _find_first_to_expire(path: Sequence[x509.Certificate]) -> x509.Certificate:
     return min(path, key=lambda certificate: get_utc_time(certificate, "not_valid_after"))
 
@@ -289,7 +303,7 @@ def compute_validity(days: int, ca: CertificateAuthority | None) -> tuple[dateti
     return not_before, not_after
 
 
-def build_url_extensions(options: UrlOptions, key_id: str = KEY_ID_PLACEHOLDER) -> list[x509.ExtensionType]:
+def build_url_extensions(options: UrlOptions, key_id: str = "") -> list[x509.ExtensionType]:
     """Return the extensions for the options ``crl_url``, ``ca_issuers_url`` and ``ocsp_url``, or raise OptionError."""
     crl = _parse_url("crl_url", options.get("crl_url"), key_id)
     ca_issuers = _parse_url("ca_issuers_url", options.get("ca_issuers_url"), key_id)
@@ -315,7 +329,7 @@ def _parse_url(option: str, url: str | None, key_id: str) -> x509.UniformResourc
         return None
     if not re.fullmatch(r"[a-z]+://[!-~]+", url):
         raise OptionError(f"{option}: not an ASCII URL, such as http://pki.example.com/ca.crl")
-    return x509.UniformResourceIdentifier(url.replace(KEY_ID_PLACEHOLDER, key_id[:16]))
+    return x509.UniformResourceIdentifier(key_id_placeholder.fill(url, key_id))
 
 
 def _list_forbidden_purposes(ca_purposes: x509.ExtendedKeyUsage | None, requested: Sequence[str]) -> list[str]:

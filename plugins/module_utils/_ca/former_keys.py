@@ -15,7 +15,6 @@ from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
-    KEY_ID_PLACEHOLDER,
     CertificateAuthority,
     get_utc_time,
 )
@@ -27,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.key_id_placeholder import PLACEHOLDER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
@@ -156,14 +156,14 @@ def iterate_unexpired(records: Records, key_ids: Collection[str] | None = None) 
 
 def warn_of_shared_url(former: FormerKey, crl_url: str | None) -> list[str]:
     """Return a warning if new certificates would name the URL at which clients expect a former key's CRL."""
-    if not crl_url or KEY_ID_PLACEHOLDER in crl_url or former.is_file_missing:
+    if not crl_url or PLACEHOLDER in crl_url or former.is_file_missing:
         return []
     point = x509.DistributionPoint([x509.UniformResourceIdentifier(crl_url)], None, None, None)
     for certificate in iterate_unexpired(former.records):
         if any(extension.value == x509.CRLDistributionPoints([point]) for extension in certificate.extensions):
             return [
                 f"crl_url: certificates of the CA's former key {former.ca.key_id[:16]}... name {crl_url} too, but a "
-                f"URL serves the CRL of only one key. Put {KEY_ID_PLACEHOLDER} into crl_url, renew the new key's "
+                f"URL serves the CRL of only one key. Put {PLACEHOLDER} into crl_url, renew the new key's "
                 f"certificates, and keep publishing {former.records.path}/crl.der at the old URL (see "
                 "docs/reference/certificates.md, Former keys of a CA)"
             ]

@@ -40,6 +40,30 @@ def _build_name(kind: str, value: str) -> x509.GeneralName:
     return x509.DNSName(value) if kind == "dns" else x509.UniformResourceIdentifier(value)
 
 
+def choose_subject(
+    subject: x509.Name, alt_names: Sequence[x509.GeneralName], constraints: x509.NameConstraints
+) -> x509.Name:
+    """Return the subject that an end-entity certificate can have under these constraints.
+
+    Without a DNS name, OpenSSL and GnuTLS check even an IPv4 address in the common name as a host name. If that fails,
+    the address stays only among the alternative names, where the constraints for addresses apply.
+    """
+    host_names = [name for name in list_constrained_names(subject, alt_names) if name[0] is x509.DNSName]
+    return omit_addresses(subject, alt_names) if list_forbidden(constraints, host_names) else subject
+
+
+def omit_addresses(subject: x509.Name, alt_names: Sequence[x509.GeneralName]) -> x509.Name:
+    """Return a subject without the common names that are IP addresses among the alternative names."""
+    addresses = [str(name.value) for name in alt_names if isinstance(name, x509.IPAddress)]
+    repeated = [x509.NameAttribute(NameOID.COMMON_NAME, address) for address in addresses]
+    rdns = []
+    for rdn in subject.rdns:
+        kept = [attribute for attribute in rdn if attribute not in repeated]
+        if kept:
+            rdns.append(x509.RelativeDistinguishedName(kept))
+    return x509.Name(rdns)
+
+
 def list_constrained_names(subject: x509.Name, alt_names: Sequence[x509.GeneralName]) -> list[tuple[type, Any]]:
     """Return the type and value of each name that constraints apply to, including names inside the subject."""
     names = [(type(name), name.value) for name in alt_names]

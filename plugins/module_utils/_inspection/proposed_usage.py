@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UnknownUsageRefused,
     UsageConflictRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import key_id_placeholder, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import PartialContentOptions
@@ -132,6 +132,8 @@ def derive_csr_options(certificate: CertificateFacts, usage: str, key: KeyFacts)
     """
     subject = describe.describe_certificate(certificate)["subject"] or ""
     subject = subject.replace(_EMAIL_ADDRESS_ATTRIBUTE, "emailAddress=")
+    if usage == "certificate_signing":
+        subject = key_id_placeholder.restore(subject, key.key_id)
     options: PartialContentOptions = {
         "subject": subject,
         "subject_alt_name": [],

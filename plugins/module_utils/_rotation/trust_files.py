@@ -17,7 +17,7 @@ import os
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, shared_issuer_names, trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_copies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -188,6 +188,7 @@ class _Update:
         replaced = [key.key_id for key in file.keys if key.key_id and key.item["key"] in self._request["replaced_keys"]]
         crls = crl_sets.select(self._request, own_chains, present, replaced)
         self._write(file, old, "".join(map(trusted_cas.encode, crls)))
+        self._warnings += shared_issuer_names.list_warnings(present, crls)
 
         for crl in crls:
             name = f"the CRL of {crl.issuer.rfc4514_string()}"

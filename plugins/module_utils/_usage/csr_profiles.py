@@ -109,9 +109,16 @@ class Content:
         }
 
 
-def parse_names(item: NameOptions) -> tuple[x509.Name, tuple[str, ...]]:
+def read_subject(item: ContentOptions | PartialContentOptions, key_id: str = "") -> x509.Name:
+    """Return the subject from a key's options, or raise OptionError. Only a CA's subject can contain its key ID."""
+    if item["certificate_authority"]:
+        return subjects.read_for_ca(item["subject"], key_id)
+    return subjects.read(item["subject"])
+
+
+def parse_names(item: ContentOptions | PartialContentOptions, key_id: str = "") -> tuple[x509.Name, tuple[str, ...]]:
     """Return the subject and the sorted alternative names from a key's options, or raise OptionError."""
-    subject = subjects.read(item["subject"])
+    subject = read_subject(item, key_id)
     normalized = {alternative_names.format_name(alternative_names.parse(text)) for text in item["subject_alt_name"]}
     return subject, tuple(sorted(normalized))
 
@@ -126,7 +133,7 @@ def build_desired_content(
     Raises:
         OptionError: An option is invalid, or not allowed for the key's usage.
     """
-    subject, alt_names = parse_names(item)
+    subject, alt_names = parse_names(item, key_id)
     purposes = usages.list_extended_key_usages(usage, item["extended_key_usage"])
     if not alt_names:
         alt_names = derive_alt_names(subject, purposes)

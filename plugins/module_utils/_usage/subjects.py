@@ -23,6 +23,7 @@ from itertools import chain
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import key_id_placeholder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
 
 try:
@@ -87,6 +88,26 @@ def read(value: object) -> x509.Name:
     raise OptionError(
         "subject: must be a dictionary like {CN: mail.example.com} or a string like 'CN=mail.example.com'"
     )
+
+
+def read_for_ca(value: object, key_id: str) -> x509.Name:
+    """Parse a CA's option ``subject``, in which ``{key_id}`` is replaced. ``key_id`` is empty if it is not known."""
+    filled = _fill_key_id(value, key_id)
+    try:
+        return read(filled)
+    except OptionError as error:
+        if filled == value:
+            raise
+        note = f"{key_id_placeholder.PLACEHOLDER} becomes {key_id_placeholder.DIGITS} digits"
+        raise OptionError(f"{error} ({note})") from error
+
+
+def _fill_key_id(value: object, key_id: str) -> object:
+    if isinstance(value, dict):
+        return {name: _fill_key_id(texts, key_id) for name, texts in value.items()}
+    if isinstance(value, list):
+        return [_fill_key_id(text, key_id) for text in value]
+    return key_id_placeholder.fill(value, key_id) if isinstance(value, str) else value
 
 
 def _parse_string(text: str) -> x509.Name:

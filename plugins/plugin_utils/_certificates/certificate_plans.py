@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_cer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files, rotation_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     client_limits,
+    constrained_common_names,
     due_dates,
     issued,
     server_names,
@@ -251,6 +252,7 @@ def validate_new_certificate(plan: CertificatePlan, policy: object) -> Certifica
         _subject, alt_names = certificate.names
         warnings += server_names.warn_of_bare_host_name(csr.content, csr.usage, alt_names, item["certificate"])
         warnings += client_limits.list_warnings(certificate)
+        warnings += constrained_common_names.list_warnings(certificate, item["key"] or item["certificate"])
         warnings += due_dates.warn_of_short_lifetime(item["certificate"], *certificate.validity)
     except Refusal as error:
         return replace(plan, refusal=error, refused_certificate=certificate)

@@ -27,7 +27,7 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies, name_constraints
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     CertificateRefused,
@@ -396,7 +396,7 @@ def _list_content_differences(certificate: IssuedCertificate, requested: Content
     changes = []
     subject, alternative_names = certificate.names
     requested_subject = requested.subject.rfc4514_string()
-    if subject != requested_subject:
+    if subject != requested_subject and not _omits_only_addresses(certificate.chain[0], requested.subject):
         changes.append(f"the subject is {describe.escape_for_display(subject)!r} instead of {requested_subject!r}")
 
     omitted_names = set(requested.alt_names) - set(alternative_names)
@@ -411,6 +411,14 @@ def _list_content_differences(certificate: IssuedCertificate, requested: Content
             verb = "changed" if oid in values else "left out"
             changes.append(f"{verb} the extension {oid}")
     return changes
+
+
+def _omits_only_addresses(leaf: x509.Certificate, requested: x509.Name) -> bool:
+    """Return whether a subject differs only by IP addresses that the certificate has as alternative names."""
+    for extension in leaf.extensions:
+        if isinstance(extension.value, x509.SubjectAlternativeName):
+            return leaf.subject == name_constraints.omit_addresses(requested, list(extension.value))
+    return False
 
 
 def _list_constraint_differences(

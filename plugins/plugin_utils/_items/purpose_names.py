@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import key_id_placeholder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import alternative_names, host_names
 
 #: ub-common-name (RFC 5280 appendix A.1). Some versions of cryptography count bytes.
@@ -55,7 +56,19 @@ def read(option: object, purpose: str) -> list[Name]:
         raise OptionError("names: tls_server needs the host name or IP address to which clients connect; add it")
     if purpose.startswith("smime") and "email" not in kinds:
         raise OptionError(f"names: {purpose} needs an email address; add it")
+    if purpose == "ca":
+        _check_room_for_key_id(first)
     return names
+
+
+def _check_room_for_key_id(name: str) -> None:
+    """Raise OptionError if a CA's name is too long for a common name once ``{key_id}`` is replaced."""
+    filled = key_id_placeholder.fill(name, "")
+    if filled != name and len(filled.encode()) > _MAX_COMMON_NAME_BYTES:
+        raise OptionError(
+            f"names: {name!r} does not fit into a common name, which has at most {_MAX_COMMON_NAME_BYTES} bytes, "
+            f"because {key_id_placeholder.PLACEHOLDER} becomes {key_id_placeholder.DIGITS} digits; shorten it"
+        )
 
 
 def list_alt_names(names: Sequence[Name]) -> list[str]:

@@ -16,6 +16,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import PartialContentOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
@@ -89,9 +90,15 @@ def read_csr(content: csr_profiles.Content) -> CertifiedNames:
 
 def read_csr_options(options: Mapping[str, Any], usage: str) -> CertifiedNames:
     """Return the names that a CSR with these validated options would have, or raise OptionError."""
-    names = csr_profiles.parse_names({"subject": options["subject"], "subject_alt_name": options["subject_alt_name"]})
-    purposes = usages.list_extended_key_usages(usage, options["extended_key_usage"])
-    return _read_names(*names, purposes, is_ca=usage == "certificate_signing")
+    content = PartialContentOptions(
+        subject=options["subject"],
+        subject_alt_name=options["subject_alt_name"],
+        extended_key_usage=options["extended_key_usage"],
+        certificate_authority=usage == "certificate_signing",
+    )
+    subject, alt_names = csr_profiles.parse_names(content)
+    purposes = usages.list_extended_key_usages(usage, content["extended_key_usage"])
+    return _read_names(subject, alt_names, purposes, is_ca=content["certificate_authority"])
 
 
 def _read_names(

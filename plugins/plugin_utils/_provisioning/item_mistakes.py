@@ -91,11 +91,10 @@ def _list_csr_mistakes(item: csr.KeyItem, usage: str | None) -> list[str]:
     from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
         alternative_names,
         csr_profiles,
-        subjects,
         usages,
     )
 
-    checks: list[_Check] = [partial(subjects.read, item["subject"])]
+    checks: list[_Check] = [partial(csr_profiles.read_subject, item)]
     checks += [partial(alternative_names.parse, name) for name in item["subject_alt_name"]]
     if usage:
         checks.append(partial(usages.list_extended_key_usages, usage, item["extended_key_usage"]))

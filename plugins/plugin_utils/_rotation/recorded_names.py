@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import key_id_placeholder
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import Names
@@ -35,4 +36,6 @@ def read(vault: Vault | None, host: str, location: str, key_id: str | None, in_u
         )
     chosen = max(certificates, key=lambda certificate: (certificate.facts.der.hex() == in_use, certificate.validity))
     subject, alt_names = chosen.names
+    if chosen.facts.is_authority:
+        subject = key_id_placeholder.restore(subject, chosen.facts.key_id)
     return {"subject": subject.replace(_EMAIL_ADDRESS, "emailAddress=") or None, "subject_alt_name": list(alt_names)}

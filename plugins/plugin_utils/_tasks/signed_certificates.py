@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_acc
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     absent_cas,
     client_limits,
+    constrained_common_names,
     issuer_settings,
     new_ca_keys,
     revocation_notes,
@@ -137,6 +138,8 @@ def _sign(task: ControllerTask[protocol.Options], csrs: Sequence[str]) -> TaskRe
     )
     result = dict(reply.raw)
     warnings += client_limits.warn_of_signed(reply.results)
+    if purposes:  # the CSRs are from other devices, so no key_certificate follows that would warn
+        warnings += constrained_common_names.warn_of_signed(reply.results)
     reported_copy = result.pop("ca_copy", None)
     if not task.check_mode:
         warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)

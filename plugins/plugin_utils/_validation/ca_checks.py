@@ -137,8 +137,12 @@ def _check_constraints(csr: Any, ca_csr: Any, ca_host: str, findings: Findings) 
         findings.unchecked.append(f"{csr['key']}: the name constraints of {ca}, because one of the items is invalid")
         return
     alt_names = [alternative_names.parse(name) for name in content.alt_names]
-    names = name_constraints.list_constrained_names(content.subject, alt_names)
-    forbidden = name_constraints.list_forbidden(name_constraints.build(*subtrees), names)
+    constraints = name_constraints.build(*subtrees)
+    subject = content.subject
+    if not content.certificate_authority:
+        subject = name_constraints.choose_subject(subject, alt_names, constraints)
+    names = name_constraints.list_constrained_names(subject, alt_names)
+    forbidden = name_constraints.list_forbidden(constraints, names)
     if forbidden:
         remedy = "correct the names, or the CA's name_constraints"
         findings.add_mistake(csr["key"], f"the name constraints of {ca} do not permit {', '.join(forbidden)}; {remedy}")

@@ -113,6 +113,9 @@ def test_members_are_compared_with_the_declared_ca(repository: Path) -> None:
             "keyops_keys": [{"key": "/tls.key", "purpose": "tls_server", "names": [name], "ca_file": "/roots.pem"}],
             "keyops_trusted_roots": [{"host": "ca", "certificate": trusted}],
         }
+    address = {"key": "/db.key", "purpose": "tls_server", "names": ["10.0.0.7"]}
+    issuing = {"key": "/sub.key", "purpose": "ca", "request": {"subject": "CN=Sub CA,serialNumber={key_id}"}}
+    hosts["good"]["keyops_keys"] += [address, issuing]
     hosts["typo"] = {**hosts["good"], "keyops_issuer": {"authority": {**root, "host": "ca", "key": "/ac.key"}}}
     (repository / "inventory/mesh.yml").write_text(yaml.safe_dump({"all": {"hosts": hosts}}))
     mistakes, unchecked = validate(repository)

@@ -18,6 +18,7 @@ import yaml
 from auditing import discovering
 from key_files import existing_keys
 from key_files.existing_keys import CA, RSA, TLS, add_to_keystore, concatenate_files, issue
+from key_files.post_quantum_files import compute_key_id
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certificate_choice, key_managers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -115,6 +116,16 @@ def test_a_chain_that_two_keys_share_follows_neither(etc, ca):
         concatenate_files(etc / f"{name}.pem", issue(etc / name, *TLS, issuer=ca).certificate, ca.certificate)
     concatenate_files(etc / "chain.pem", ca.certificate)
     assert ["chain" in item for item in read_items(adopt(etc))] == [False, False]
+
+
+def test_a_key_id_in_the_name_of_a_ca_becomes_the_placeholder(etc):
+    pair = issue(etc / "ca", *CA)
+    subject = f"/CN=Example {compute_key_id(pair.key.read_bytes())[:16]}"
+    extensions = [word for extension in CA for word in ("-addext", extension)]
+    command = ["req", "-x509", "-key", pair.key, "-subj", subject, *extensions, "-out", pair.certificate]
+    existing_keys.run("openssl", *command)
+    (item,) = read_items(adopt(etc))
+    assert item["request"]["subject"] == ("unsafe", "CN=Example {key_id}")
 
 
 def test_a_separate_chain_is_adopted_and_a_file_with_other_blocks_is_no_copy(etc, ca, tmp_path):

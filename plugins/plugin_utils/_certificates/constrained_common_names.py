@@ -1,0 +1,87 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Warn of a new certificate whose common name some verifiers reject under the name constraints of its chain.
+
+If a certificate has no DNS name, verifiers check its common name as a host name: OpenSSL if it has a dot, Java also if
+it is a single word, and GnuTLS whatever it is, but only for a server. RFC 5280 requires none of this.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import name_constraints
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    CertificateRefused,
+    FormatError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+
+try:
+    from cryptography import x509
+except ImportError as error:
+    record_missing_library(error)
+
+_JAVA_HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9-]*(?:\.[A-Za-z0-9][A-Za-z0-9-]*)*")
+_NUMBERS = re.compile(r"[0-9.]+")
+
+
+def list_warnings(certificate: issued.IssuedCertificate, key: str) -> list[str]:
+    """Return a warning that begins with ``key`` if Java or GnuTLS rejects the certificate's common name."""
+    _subject, alt_names = certificate.names
+    attributes = certificate.chain[0].subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+    if not attributes or any(name.startswith("DNS:") for name in alt_names):
+        return []
+    common_name = str(attributes[-1].value)
+    verifiers = _list_checking_verifiers(certificate, common_name)
+    if not verifiers or not _is_forbidden_host_name(common_name, certificate.chain[1:]):
+        return []
+
+    remedy = "add a permitted host name to names"
+    if certificate.facts.is_authority:
+        remedy = "give the CA a name of several words"
+    return [
+        f"{key}: its certificate is rejected by {' and '.join(verifiers)}, where the common name "
+        f"{escape_controls(common_name)} counts as a host name that the CA's name constraints forbid. If such a "
+        f"program must accept it, {remedy}, and have it certified again"
+    ]
+
+
+def warn_of_signed(rows: Sequence[IssuedRow]) -> list[str]:
+    """Return the warnings for the certificates in a CA's result."""
+    warnings = []
+    for index, row in enumerate(rows):
+        text = row.get("issued")
+        if text:
+            with contextlib.suppress(CertificateRefused):  # an unreadable certificate has no name to warn of
+                warnings += list_warnings(issued.read(text), f"requests[{index}]")
+    return warnings
+
+
+def _list_checking_verifiers(certificate: issued.IssuedCertificate, common_name: str) -> list[str]:
+    """Return the verifiers that take this common name for a host name."""
+    verifiers = []
+    if _JAVA_HOST_NAME.fullmatch(common_name) and not _NUMBERS.fullmatch(common_name):
+        verifiers.append("Java")
+    is_server = usages.EXTENDED_KEY_USAGES["serverAuth"] in (certificate.facts.extended_key_usage or ())
+    if is_server and not certificate.facts.is_authority:
+        verifiers.append("GnuTLS")
+    return verifiers
+
+
+def _is_forbidden_host_name(name: str, cas: Sequence[x509.Certificate]) -> bool:
+    values: list[x509.ExtensionType] = []
+    for ca in cas:
+        # A CA whose extensions only this library cannot parse must not stop the installation.
+        with contextlib.suppress(FormatError), x509_loading.translate_errors():
+            values += [extension.value for extension in ca.extensions]
+    constraints = [value for value in values if isinstance(value, x509.NameConstraints)]
+    return any(name_constraints.list_forbidden(limits, [(x509.DNSName, name)]) for limits in constraints)
