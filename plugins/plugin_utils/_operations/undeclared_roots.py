@@ -14,7 +14,6 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import KEY_ID_PLACEHOLDER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SELF_SIGNED
@@ -60,12 +59,8 @@ def find(vault: Vault, declared: DeclaredRoots, missing: Collection[str]) -> dic
     known = known_roots.list_current(vault)
     found: dict[str, KnownRoot] = {}
     for location in missing:
-        try:
-            subject = subjects.read(declared.subjects[location])
-        except OptionError:  # item_mistakes.py reports it, and lets no key be generated
-            continue
         for root in known:
-            if _has_subject(root, subject) and not _is_declared(vault, root, declared.may_declare):
+            if _has_subject(root, declared.subjects[location]) and not _is_declared(vault, root, declared.may_declare):
                 found.setdefault(location, root)
     return found
 
@@ -88,9 +83,12 @@ def explain(location: str, root: KnownRoot) -> str:
     )
 
 
-def _has_subject(root: KnownRoot, declared: x509.Name) -> bool:
-    """Return whether an item with this subject would give that name to the root's key."""
-    wanted = [(oid, text.replace(KEY_ID_PLACEHOLDER, root.key_id[:16])) for oid, text in _normalize(declared)]
+def _has_subject(root: KnownRoot, option: object) -> bool:
+    """Return whether an item with this ``subject`` would give the root's key a name that it has had."""
+    try:
+        wanted = _normalize(subjects.read_for_ca(option, root.key_id))
+    except OptionError:  # item_mistakes.py reports it, and lets no key be generated
+        return False
     return any(_normalize(subject) == wanted for subject in root.subjects)
 
 

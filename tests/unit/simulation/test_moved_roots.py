@@ -91,6 +91,16 @@ def test_declared_roots_share_a_name(simulation, first, is_rotated):
 
 
 @pytest.mark.system
+def test_a_root_with_its_key_id_in_its_name_is_lost(simulation):
+    first = simulation.world.add_host(ROOT_KEY)
+    first.items[ROOT_KEY]["names"] = ["Lab Root {key_id}"]
+    assert simulation.run(Run("provision")).succeeded
+    second = move_item(simulation, first)
+    second.items[ROOT_KEY]["names"] = ["Lab Root {key_id}"]
+    assert_lost(simulation, second)
+
+
+@pytest.mark.system
 def test_a_root_of_another_name_is_generated(simulation, first):
     move_item(simulation, first).items[ROOT_KEY]["names"] = ["Second Root"]
     assert simulation.run(Run("provision")).succeeded
