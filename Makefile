@@ -380,7 +380,7 @@ molecule-estate: setup ## Adopt, audit and rotate the keys of nginx, haproxy and
 .PHONY: molecule-private-ca
 molecule-private-ca: setup ## Take a root offline, revoke a client and replace both CAs, while two nginx hosts verify each other (root)
 	$(step) "molecule: private_ca (four SSH hosts: a root, an intermediate, and nginx with mutual TLS)"
-	@$(run) $(needs) $@ $(fleet) -- \
+	@$(run) $(needs) $@ $(fleet) gnutls-bin openjdk-17-jre-headless -- \
 		tests/tools/stage molecule-private_ca $(warm) molecule test --scenario-name private_ca
 
 .PHONY: molecule-people

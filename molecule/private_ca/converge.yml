@@ -39,4 +39,9 @@
       ansible.builtin.import_tasks: tasks/handshakes.yml
       vars:
         issuer: issuing
-        answer_to_copy: 200 CN=web2.example.com from CN=Example issuing
+        copy_is: valid
+
+    - name: Verify with GnuTLS and Java
+      ansible.builtin.import_tasks: tasks/other_verifiers.yml
+      vars:
+        copy_is: valid

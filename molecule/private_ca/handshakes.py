@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import argparse
+import re
 import ssl
 import sys
 import time
@@ -17,11 +18,12 @@ TIMEOUT = 30
 
 
 def fetch_answer(connection: HTTPConnection) -> str:
-    """Return the status and the body, over a new connection."""
+    """Return the status and the body, over a new connection. The key ID at the end of an issuer's name is omitted."""
     with closing(connection):
         connection.request("GET", "/")
         response = connection.getresponse()
-        return f"{response.status} {response.read().decode()}"
+        body = re.sub(r" [0-9a-f]{16}$", "", response.read().decode())
+        return f"{response.status} {body}"
 
 
 def expect_answer(connection: HTTPConnection, expected: str) -> None:

@@ -1,5 +1,5 @@
 ---
-# The steps of docs/how-to/run-a-ca.md, with real handshakes after every run. Needs root on this machine.
+# The steps of docs/how-to/run-a-ca.md, with real handshakes, GnuTLS and Java after every run. Needs root on this machine.
 # Run it through `make molecule-private-ca`, or one step of it with `tests/tools/with-env molecule converge -s private_ca`.
 platforms:
   - name: host1

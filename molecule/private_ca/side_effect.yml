@@ -10,7 +10,7 @@
         root_link: down
         intermediates: [issuing]
         issuer: issuing
-        answer_to_copy: 200 CN=web2.example.com from CN=Example issuing
+        copy_is: valid
 
 - name: Revoke a client
   hosts: localhost
@@ -23,7 +23,26 @@
         root_link: down
         intermediates: [issuing]
         issuer: issuing
-        answer_to_copy: 400 FAILED:certificate revoked
+        copy_is: revoked
+
+- name: Give the intermediate a new key
+  hosts: localhost
+  gather_facts: false
+  tasks:
+    - name: Read the intermediate's name, which ends with its key ID
+      ansible.builtin.command:
+        argv: [openssl, x509, -noout, -issuer, -in, "{{ work_folder }}/copy.pem"]
+      register: first_issuer
+      changed_when: false
+
+    - name: Replace that key
+      ansible.builtin.import_tasks: tasks/step.yml
+      vars:
+        command: rotate -e keyops_rotate_key_ids={{ first_issuer.stdout.split() | last }}
+        root_link: up
+        intermediates: [issuing]
+        issuer: issuing
+        copy_is: revoked
 
 - name: Replace the intermediate
   hosts: localhost
@@ -36,7 +55,7 @@
         root_link: up
         intermediates: [issuing, issuing2]
         issuer: issuing
-        answer_to_copy: 400 FAILED:certificate revoked
+        copy_is: revoked
 
     - name: Change the issuer
       ansible.builtin.import_tasks: tasks/step.yml
@@ -45,7 +64,7 @@
         root_link: down
         intermediates: [issuing, issuing2]
         issuer: issuing2
-        answer_to_copy: 400 FAILED:certificate revoked
+        copy_is: revoked
 
     - name: Drop the first intermediate
       ansible.builtin.import_tasks: tasks/step.yml
@@ -54,7 +73,17 @@
         root_link: down
         intermediates: [issuing2]
         issuer: issuing2
-        answer_to_copy: 400 FAILED:unable to get certificate CRL
+        copy_is: without_crl
+
+    - name: Revoke the first intermediate, of which the members learn in the next run
+      ansible.builtin.import_tasks: tasks/step.yml
+      vars:
+        collection_prefix: ""
+        command: "{{ playbook_dir | quote }}/revoke_intermediate.yml -e former_key_id={{ first_issuer.stdout.split() | last }}"
+        root_link: up
+        intermediates: [issuing2]
+        issuer: issuing2
+        copy_is: without_crl
 
 - name: Replace the root
   hosts: localhost
@@ -67,7 +96,7 @@
         root_link: up
         intermediates: [issuing2, issuing3]
         issuer: issuing2
-        answer_to_copy: 400 FAILED:unable to get certificate CRL
+        copy_is: revoked
 
     - name: Change the issuer of one member, so that the two have different roots
       ansible.builtin.import_tasks: tasks/step.yml
@@ -77,7 +106,7 @@
         intermediates: [issuing2, issuing3]
         issuer: issuing3
         web2_issuer: issuing2
-        answer_to_copy: 400 FAILED:unable to get certificate CRL
+        copy_is: revoked
 
     - name: Change the issuer of the other
       ansible.builtin.import_tasks: tasks/step.yml
@@ -86,7 +115,7 @@
         root_link: down
         intermediates: [issuing2, issuing3]
         issuer: issuing3
-        answer_to_copy: 400 FAILED:unable to get certificate CRL
+        copy_is: revoked
 
     - name: Drop the first root
       ansible.builtin.import_tasks: tasks/step.yml
@@ -95,4 +124,4 @@
         root_link: down
         intermediates: [issuing3]
         issuer: issuing3
-        answer_to_copy: 400 FAILED:unable to get certificate CRL
+        copy_is: untrusted

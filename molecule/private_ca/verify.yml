@@ -6,7 +6,7 @@
     root_link: down
     intermediates: [issuing3]
     issuer: issuing3
-    answer_to_copy: 400 FAILED:unable to get certificate CRL
+    copy_is: untrusted
   tasks:
     - name: Rotate
       ansible.builtin.import_tasks: tasks/step.yml

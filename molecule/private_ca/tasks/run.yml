@@ -1,6 +1,6 @@
 ---
 # One run of the operator, in a process of its own.
-#   command:        the playbook and its arguments
+#   command:        the playbook and its arguments; it is the collection's unless collection_prefix is empty
 #   root_link:      up or down
 #   intermediates:  those that the inventory declares; it also declares and trusts their roots
 #   issuer:         the intermediate in keyops_issuer
@@ -17,7 +17,7 @@
 
 - name: Run {{ command }}
   ansible.builtin.command:
-    cmd: ansible-playbook -i inventory.yml keyops.lifecycle.{{ command }}
+    cmd: ansible-playbook -i inventory.yml {{ collection_prefix | default('keyops.lifecycle.') }}{{ command }}
     chdir: "{{ work_folder }}"
   environment:
     PWD: "{{ work_folder }}"

@@ -4,3 +4,6 @@
 
 - name: Check the handshakes
   ansible.builtin.import_tasks: handshakes.yml
+
+- name: Verify with GnuTLS and Java
+  ansible.builtin.import_tasks: other_verifiers.yml
