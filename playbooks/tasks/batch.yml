@@ -48,7 +48,9 @@
       check_mode: false
       changed_when: false
       failed_when: false  # only the connection counts, and the next task checks it
-      when: (lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([])) != [] or keyops_tokens | default([]) != []
+      when:
+        - __keyops_role != 'rotate'  # it still has the CRLs of a host's CAs renewed, and then fails that host itself
+        - (lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([])) != [] or keyops_tokens | default([]) != []
 
     - name: Fail if the host is unreachable
       keyops.lifecycle._require_reachable:

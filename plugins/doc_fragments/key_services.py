@@ -46,6 +46,18 @@ options:
         description: Absolute path for the CRLs of the CAs under those roots, maintained like O(keys[].ca_file).
         type: path
         version_added: 1.3.0
+      crl_ca:
+        description: Limits O(keys[].crl_file) to the CRL of this CA, for a program that reads only the first of a file.
+        type: dict
+        version_added: 1.4.0
+        suboptions:
+          host:
+            description: The host of a CA that the inventory declares. The default is the controller.
+            type: str
+          certificate:
+            description: The path of the CA's certificate there.
+            type: str
+            required: true
       reload:
         description: Names of the services to reload. They are only returned in the results.
         type: list

@@ -403,6 +403,10 @@ SERVED_KEYS: ArgumentSpec = {
             "fullchain": {"type": "path"},
             "ca_file": {"type": "path"},
             "crl_file": {"type": "path"},
+            "crl_ca": {
+                "type": "dict",
+                "options": {"host": {"type": "str"}, "certificate": {"type": "str", "required": True}},
+            },
             "reload": {"type": "list", "elements": "str", "default": []},
             "restart": {"type": "list", "elements": "str", "default": []},
             "verify": {

@@ -6,14 +6,16 @@
 1. Each CRL is signed by a CA under the trusted roots. Of several with the same CA and scope, the newest is used.
 2. Each such CA has a CRL, unless it is expired, revoked or banned: verifiers reject its certificates anyway.
 3. No CRL is older than the one that it replaces, and none of a declared CA lacks an earlier revocation.
-4. No new CRL is outside its validity period. An expired one that the file has already must not block the others.
+4. No new CRL has expired, and none that is not valid yet replaces one that works.
+
+Each CA is decided by itself: one that breaks a rule keeps the CRLs that the file has, and the others are updated.
 """
 
 from __future__ import annotations
 
 import datetime
-from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import BACKDATING, get_utc_time
@@ -25,7 +27,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import SourcedCrl, TrustRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import (
+    CrlDates,
+    SourcedCrl,
+    TrustRequest,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 try:
@@ -48,6 +54,14 @@ class _Verified:
         return _read_scope(other) == _read_scope(self.crl) and trusted_cas.has_issued(self.ca, other)
 
 
+@dataclass
+class Selection:
+    """The CRLs for a file, and why some are not the current ones."""
+
+    crls: list[x509.CertificateRevocationList] = field(default_factory=list)
+    problems: list[str] = field(default_factory=list)
+
+
 def parse(content: bytes) -> list[x509.CertificateRevocationList]:
     """Return the CRLs in DER or PEM, or raise FormatError if there is none, or one is damaged or a delta CRL."""
     is_der = der.looks_like_sequence(content) and not pem.looks_like_pem(content)
@@ -62,8 +76,18 @@ def parse(content: bytes) -> list[x509.CertificateRevocationList]:
 
 def expires_by(crl: x509.CertificateRevocationList, time: datetime.datetime) -> bool:
     """Return whether a CRL has expired at this time. One without nextUpdate never does."""
+    return _has_next_update(crl) and get_utc_time(crl, "next_update") <= time
+
+
+def read_dates(crl: x509.CertificateRevocationList) -> CrlDates:
+    """Return a CRL's validity period."""
+    next_update = times.format_time(get_utc_time(crl, "next_update")) if _has_next_update(crl) else ""
+    return CrlDates(this_update=times.format_time(get_utc_time(crl, "last_update")), next_update=next_update)
+
+
+def _has_next_update(crl: x509.CertificateRevocationList) -> bool:
     next_update = crl.next_update_utc if hasattr(crl, "next_update_utc") else crl.next_update
-    return next_update is not None and get_utc_time(crl, "next_update") <= time
+    return next_update is not None
 
 
 def offer_renewal() -> str:
@@ -76,38 +100,89 @@ def select(
     own_chains: Mapping[str, Sequence[x509.Certificate]],
     present: Sequence[x509.CertificateRevocationList],
     replaced: Collection[str],
-) -> list[x509.CertificateRevocationList]:
-    """Return the CRLs that replace the ``present`` ones, or raise StateError.
+    has_gap: bool,
+) -> Selection:
+    """Return the CRLs of the CAs under the roots.
 
-    ``own_chains`` has, by key ID, the member's own CA certificates, which its peers probably have too. The chains
-    of the ``replaced`` keys, which only check mode has left in place, need no CRLs.
+    Args:
+        own_chains: By key ID, the member's own CA certificates, which its peers probably have too.
+        replaced: The keys whose chains only check mode has left in place, and which need no CRLs.
+        has_gap: Some CA has not answered, which explains what is missing.
     """
     roots = trusted_cas.load(request["roots"])
     cas = trusted_cas.load(request["cas"])
+    # Even without its root, a CA is known to be trusted if the file has a CRL with its signature.
+    known = [ca for ca in cas if trusted_cas.is_proven(ca, present)] if "ca_file" in request["gaps"] else []
     signers = list(cas)
     for key_id, chain in own_chains.items():
         signers += chain
         if key_id not in replaced:
             cas += chain
-    selected = _verify(request["crls"], trusted_cas.list_under(roots, signers))  # 1
+    selected, unverified = _verify(request["crls"], trusted_cas.list_under([*roots, *known], signers))  # 1
+    selected.sort(key=lambda found: trusted_cas.describe(found.ca))
+    selection = _replace(selected, present)  # 3, 4
+    if has_gap:
+        return selection
 
+    for origin in unverified:
+        if not origin["is_declared"]:
+            selection.problems.append(
+                f"no CA under keyops_trusted_roots has signed a CRL in {origin['source']}. Remove it from keyops_crls, "
+                "or list the certificate of its intermediate CA there too"
+            )
     usable_roots = [root for root in roots if _is_usable(root, request["banned"], selected)]
     usable_cas = [ca for ca in cas if _is_usable(ca, request["banned"], selected)]
     for ca in trusted_cas.list_under(usable_roots, usable_cas):  # 2
         if not any(trusted_cas.has_issued(ca, found.crl) for found in selected):
-            raise StateError(_explain_missing_crl(ca, own_chains))
-    if not selected:
+            selection.problems.append(_explain_missing_crl(ca, own_chains))
+            selection.crls += [crl for crl in present if trusted_cas.has_issued(ca, crl) and crl not in selection.crls]
+    if not (selected or selection.problems):
         renew = offer("Renew or replace the root with rotate", "run", playbook="rotate")
-        raise StateError(
+        selection.problems.append(
             f"no CA under the trusted roots is usable. {renew}, or add a valid one to keyops_trusted_roots"
         )
+    return selection
 
+
+def select_for_ca(
+    request: TrustRequest, ca: x509.Certificate, present: Sequence[x509.CertificateRevocationList]
+) -> Selection:
+    """Return the CRL of one CA that the inventory names."""
+    selected, _of_others = _verify(request["crls"], [ca])
+    if selected:
+        return _replace(selected, present)
+    remedy = "Add its file to keyops_crls, or name another CA in crl_ca"
+    if trusted_cas.read_key_id(ca) in request["banned"]:
+        remedy = f"Its key is banned. {offer('Run rotate to replace it', 'run', playbook='rotate')}"
+    return Selection(problems=[f"there is no CRL of {trusted_cas.describe(ca)}. {remedy}"])
+
+
+def has_other_revocations(ca: x509.Certificate, texts: Iterable[str]) -> bool:
+    """Return whether one of these CRLs in PEM lists a serial number that those of the CA lack."""
+    own: set[int] = set()
+    others: set[int] = set()
+    for text in texts:
+        crl = parse(text.encode())[0]
+        serials = own if trusted_cas.has_issued(ca, crl) else others
+        serials.update(_list_serials(crl))
+    return not others <= own
+
+
+def _replace(selected: Sequence[_Verified], present: Sequence[x509.CertificateRevocationList]) -> Selection:
+    """Take each selected CRL that may replace its predecessors in the file, and otherwise keep those."""
+    selection = Selection()
     for found in selected:
-        if found.crl not in present:
-            _check_not_older(found, present)  # 3
-            _check_validity(found)  # 4
-    selected.sort(key=lambda found: trusted_cas.describe(found.ca))
-    return [found.crl for found in selected]
+        predecessors = list(filter(found.covers, present))
+        try:
+            if found.crl not in predecessors:
+                _check_not_older(found, predecessors)
+                _check_validity(found, predecessors)
+        except StateError as error:
+            selection.problems.append(str(error))
+            selection.crls += predecessors
+        else:
+            selection.crls.append(found.crl)
+    return selection
 
 
 def _explain_missing_crl(ca: x509.Certificate, own_chains: Mapping[str, Sequence[x509.Certificate]]) -> str:
@@ -122,25 +197,23 @@ def _explain_missing_crl(ca: x509.Certificate, own_chains: Mapping[str, Sequence
     return f"{message}. If it was replaced or renamed, {remedy}"
 
 
-def _verify(offered: Sequence[SourcedCrl], cas: Sequence[x509.Certificate]) -> list[_Verified]:
-    """Return the newest CRL of each of these CAs and each scope."""
+def _verify(offered: Sequence[SourcedCrl], cas: Sequence[x509.Certificate]) -> tuple[list[_Verified], list[SourcedCrl]]:
+    """Return the newest CRL of each of these CAs and each scope, and the CRLs that none of them has signed."""
     verified = []
+    unverified = []
     for origin in offered:
         crl = parse(origin["crl"].encode())[0]
         ca = next((ca for ca in cas if trusted_cas.has_issued(ca, crl)), None)
-        if ca is not None:
+        if ca is None:
+            unverified.append(origin)
+        else:
             verified.append(_Verified(crl, ca, origin))
-        elif not origin["is_declared"]:
-            raise StateError(
-                f"no CA under keyops_trusted_roots has signed a CRL in {origin['source']}. Remove it from keyops_crls, "
-                "or list the certificate of its intermediate CA there too"
-            )
 
     newest: list[_Verified] = []
     for found in sorted(verified, key=lambda found: _rank(found.crl), reverse=True):
         if not any(other.covers(found.crl) for other in newest):
             newest.append(found)
-    return newest
+    return newest, unverified
 
 
 def _is_usable(ca: x509.Certificate, banned: Collection[str], crls: Sequence[_Verified]) -> bool:
@@ -151,9 +224,9 @@ def _is_usable(ca: x509.Certificate, banned: Collection[str], crls: Sequence[_Ve
     )
 
 
-def _check_not_older(found: _Verified, present: Sequence[x509.CertificateRevocationList]) -> None:
+def _check_not_older(found: _Verified, predecessors: Sequence[x509.CertificateRevocationList]) -> None:
     source = found.origin["source"]
-    for old in filter(found.covers, present):
+    for old in predecessors:
         if _rank(found.crl) < _rank(old):
             raise StateError(
                 f"the CRL from {source} is older than the one in the file. Supply the current CRL or the CA's latest "
@@ -167,12 +240,16 @@ def _check_not_older(found: _Verified, present: Sequence[x509.CertificateRevocat
             )
 
 
-def _check_validity(found: _Verified) -> None:
+def _check_validity(found: _Verified, predecessors: Sequence[x509.CertificateRevocationList]) -> None:
     source = found.origin["source"]
     if expires_by(found.crl, times.now()):
         raise StateError(f"the CRL from {source} has expired. {offer_renewal()}")
-    if get_utc_time(found.crl, "last_update") > times.now() + BACKDATING:
-        raise StateError(f"the CRL from {source} is not valid yet. Correct the clock of this host or of the CA")
+    # Verifiers reject every certificate of a CA until its CRL is valid, so only a file without a working one gets it.
+    has_working_crl = any(not expires_by(old, times.now()) for old in predecessors)
+    tolerance = datetime.timedelta() if has_working_crl else BACKDATING
+    if get_utc_time(found.crl, "last_update") > times.now() + tolerance:
+        remedy = offer("Correct the clock of this host or of the CA, and run again", "correct_clock")
+        raise StateError(f"the CRL from {source} is not valid yet. {remedy}")
 
 
 def _rank(crl: x509.CertificateRevocationList) -> tuple[int, datetime.datetime]:

@@ -10,13 +10,22 @@ from collections.abc import Iterable, Sequence
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature, identity, pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
+    certificate_parts,
+    certificate_signature,
+    identity,
+    pem,
+)
 
 try:
     from cryptography import x509
+    from cryptography.hazmat.primitives.asymmetric import rsa
     from cryptography.hazmat.primitives.serialization import Encoding
 except ImportError as error:
     record_missing_library(error)
+
+#: With a larger exponent, an attacker can construct an RSA key that verifies an existing signature.
+_MAX_RSA_EXPONENT = 65537
 
 
 def load(texts: Iterable[str]) -> list[x509.Certificate]:
@@ -25,6 +34,11 @@ def load(texts: Iterable[str]) -> list[x509.Certificate]:
     for text in texts:
         ders += pem.read_contents(text, pem.CERTIFICATE)
     return [x509_loading.load_certificate(der) for der in dict.fromkeys(ders)]
+
+
+def parse(content: bytes) -> list[x509.Certificate]:
+    """Return the certificates in a PEM file, or raise FormatError."""
+    return [x509_loading.load_certificate(der) for der in pem.read_contents(content, pem.CERTIFICATE)]
 
 
 def encode(signed: x509.Certificate | x509.CertificateRevocationList) -> str:
@@ -37,6 +51,23 @@ def read_key_id(certificate: x509.Certificate) -> str:
     return identity.key_id_of_certificate(certificate.public_bytes(Encoding.DER))
 
 
+def read_identifier(ca: x509.Certificate) -> str:
+    """Return a CA's subject key identifier in hexadecimal, or "" if it has none."""
+    identifier, _issuer = certificate_parts.read_key_identifiers(ca.public_bytes(Encoding.DER))
+    return identifier.hex()
+
+
+def read_issuer_identifier(signed: x509.Certificate | x509.CertificateRevocationList) -> str:
+    """Return the authority key identifier of a certificate or CRL in hexadecimal, or "" if it has none."""
+    if isinstance(signed, x509.Certificate):
+        _own, identifier = certificate_parts.read_key_identifiers(signed.public_bytes(Encoding.DER))
+        return identifier.hex()
+    for extension in signed.extensions:
+        if isinstance(extension.value, x509.AuthorityKeyIdentifier):
+            return (extension.value.key_identifier or b"").hex()
+    return ""
+
+
 def describe(ca: x509.Certificate) -> str:
     """Return a CA's name and key for a message."""
     return escape_controls(f"{ca.subject.rfc4514_string()} (key {read_key_id(ca)[:16]})")
@@ -47,6 +78,14 @@ def has_issued(ca: x509.Certificate, signed: x509.Certificate | x509.Certificate
     if signed.issuer != ca.subject:
         return False
     return certificate_signature.verify_issuer(signed, ca) is certificate_signature.Verification.VALID
+
+
+def is_proven(ca: x509.Certificate, witnesses: Iterable[x509.Certificate | x509.CertificateRevocationList]) -> bool:
+    """Return whether a certificate from an unverified source has the key that has signed one of the witnesses."""
+    key = ca.public_key()
+    if isinstance(key, rsa.RSAPublicKey) and key.public_numbers().e > _MAX_RSA_EXPONENT:
+        return False
+    return any(has_issued(ca, witness) for witness in witnesses)
 
 
 def list_under(roots: Sequence[x509.Certificate], candidates: Sequence[x509.Certificate]) -> list[x509.Certificate]:

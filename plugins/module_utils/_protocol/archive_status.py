@@ -174,6 +174,7 @@ class CertificateSummary(TypedDict):
     requested: list[InstalledRow]
     unverified: list[InstalledRow]
     former_ca: list[InstalledRow]
+    outdated_crls: list[InstalledRow]
     cas: list[CaRow]
     unrecorded_hosts: list[str]
 

@@ -15,6 +15,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
 
 
+class CrlCaOption(TypedDict):
+    """The option ``crl_ca``."""
+
+    host: str | None
+    certificate: str
+
+
 class VerifyOption(TypedDict):
     """How the host checks that a service uses its key: by ``port`` or by ``command``."""
 
@@ -36,6 +43,7 @@ class KeyItem(ExistingKeyItem):
     fullchain: str | None
     ca_file: str | None
     crl_file: str | None
+    crl_ca: CrlCaOption | None
     reload: list[str]
     restart: list[str]
     verify: VerifyOption | None
@@ -138,22 +146,61 @@ class SourcedCrl(TypedDict):
     is_declared: bool
 
 
+class Gap(TypedDict):
+    """Why some CAs have not provided their roots or CRLs."""
+
+    error: ErrorRow
+    #: Whether their hosts are only unreachable, which causes a warning while the file is usable.
+    can_wait: bool
+    #: Whether only check mode has left the gap, because it creates no CA and signs no CRL.
+    is_predicted: bool
+
+
+class SingleCa(TypedDict):
+    """The CA to which an item limits its ``crl_file``. It has a certificate in PEM, or else a gap."""
+
+    certificate: str
+    gap: Gap | None
+
+
 class TrustRequest(TypedDict):
     """What belongs in ``ca_file`` and ``crl_file``. Certificates are in PEM."""
 
     roots: list[str]
+    #: Those of them that come from declared CAs.
+    declared_roots: list[str]
     #: Other CAs. Each needs a CRL if it is under the roots, unless it is revoked or banned.
     cas: list[str]
     banned: list[str]
     crls: list[SourcedCrl]
-    #: Why the roots or the CRLs are incomplete, by the option whose file must therefore stay as it is.
-    gaps: dict[str, ErrorRow]
-    #: Whether those gaps only cause a warning while the file is usable.
-    can_wait: bool
-    #: Whether only check mode has left those gaps, because it creates no CA and signs no CRL.
-    are_gaps_predicted: bool
+    #: By the option whose file is therefore incomplete.
+    gaps: dict[str, Gap]
+    #: By key reference, the CA of each item with ``crl_ca``.
+    single_cas: dict[str, SingleCa]
+    #: Whether a revocation is to be distributed, so that no entry may wait for its CA.
+    is_incident: bool
     #: The locations of the keys whose certificates only check mode has left in place.
     replaced_keys: list[str]
+    #: The key identifiers of the former entries that stay. If None, the host only lists any that it has.
+    needed: list[str] | None
+
+
+class FormerEntry(TypedDict):
+    """A root or CRL in a member's file that its CA no longer reports."""
+
+    #: The key identifier in hexadecimal.
+    ca_id: str
+    #: The ID of a root's key; empty for a CRL.
+    key_id: str
+    #: Whether one of the member's own certificates depends on it.
+    is_own: bool
+
+
+class CrlDates(TypedDict):
+    """A CRL's thisUpdate and nextUpdate. The latter may be empty."""
+
+    this_update: str
+    next_update: str
 
 
 class TrustRow(TypedDict):
@@ -163,9 +210,11 @@ class TrustRow(TypedDict):
     written: list[str]
     pending: bool
     error: ErrorRow | None
+    #: By key identifier, the CRLs that its ``crl_file`` has now; None if it has no such file.
+    crls: dict[str, CrlDates] | None
 
 
-TRUST: Step[TrustRequest, None, TrustRow] = Step("trust")
+TRUST: Step[TrustRequest, list[FormerEntry], TrustRow] = Step("trust")
 UPDATE: Step[None, UpdateReply, Row] = Step(None, "key_services")
 ATTEMPT: Step[AttemptRequest, AttemptReply, None] = Step("attempt")
 #: The request is by key reference.

@@ -3,21 +3,29 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Write the files ``ca_file`` and ``crl_file``, with which a host's services verify their peers.
 
-- The roots are exactly those that the controller sends.
+- trust_contents.py decides what they contain. A file that loses an unexpired entry is copied first.
 - Items may share a file. All of them become pending before it is written, so a kill loses no notification.
 - CRLs are written first, so that a service never finds a new root without its CRL.
-- A problem with one file leaves that file as it is, and does not affect the others.
+- A problem with one file or one CA does not affect the others.
 - Services are not notified while their key is unusable. That is an error, because they may still accept a revoked peer.
 """
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import os
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, shared_issuer_names, trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
+    crl_sets,
+    shared_issuer_names,
+    trust_entries,
+    trusted_cas,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.trust_entries import Entry
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_copies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -26,7 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     StateError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
@@ -38,17 +46,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     served_keys,
     served_notes,
     service_updates,
+    trust_contents,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_keys import ServedKey
 
 if TYPE_CHECKING:
     from cryptography import x509
 
+_Signed = TypeVar("_Signed")
 _OPTIONS: Final = ("crl_file", "ca_file")
 _LABELS = {"crl_file": (crl_sets.LABEL,), "ca_file": pem.CERTIFICATE}
 _MODE = 0o644
 #: CRLs that expire within this time cannot wait for a later daily run.
 _URGENT = datetime.timedelta(days=2)
+
+
+_Result = FlowResult[list[protocol.FormerEntry], protocol.TrustRow]
 
 
 @dataclass
@@ -60,7 +73,17 @@ class _File:
     keys: list[ServedKey] = field(default_factory=list)
 
 
-def update(task: HostTask[protocol.Options], state_dir: str) -> FlowResult[None, protocol.TrustRow]:
+@dataclass(frozen=True)
+class _Plan:
+    """A file as it is, and as it is to be."""
+
+    file: _File
+    old: safe_files.ExistingFile | None
+    gap: protocol.Gap | None
+    content: trust_contents.Content
+
+
+def update(task: HostTask[protocol.Options], state_dir: str) -> _Result:
     """Bring the files of all items up to date, and return a row for each item that has one."""
     return _Update(task, state_dir).run()
 
@@ -76,24 +99,37 @@ class _Update:
         self._diff: list[Diff] = []
         self._warnings: list[str] = []
 
-    def run(self) -> FlowResult[None, protocol.TrustRow]:
-        """Update each file."""
+    def run(self) -> _Result:
+        """Update each file. If the controller has yet to decide on former entries, only return those."""
         keys = self._read_keys()
+        plans = []
         for file in self._list_files(keys):
-            try:
-                self._update_file(file)
-            except KeyopsError as error:
-                self._fail(file, {"class": type(error).__name__, "message": str(error)})
+            with self._report_errors(file):
+                plans.append(self._plan(file))
+        former = _describe_former_entries(plans)
+        if former and self._request["needed"] is None:
+            return FlowResult(False, [], relay=former)
+
+        for plan in plans:
+            with self._report_errors(plan.file):
+                self._update_file(plan)
         for key in keys:
             self._report_blocked_notification(key)
-        return FlowResult(bool(self._diff), list(self._rows.values()), self._diff, warnings=self._warnings)
+        return FlowResult(bool(self._diff), list(self._rows.values()), self._diff, relay=[], warnings=self._warnings)
+
+    @contextlib.contextmanager
+    def _report_errors(self, file: _File) -> Iterator[None]:
+        try:
+            yield
+        except KeyopsError as error:
+            self._fail(file, {"class": type(error).__name__, "message": str(error)})
 
     def _read_keys(self) -> list[ServedKey]:
         keys = []
         for item in self._task.params["keys"]:
             if not (item["ca_file"] or item["crl_file"]):
                 continue
-            row = protocol.TrustRow(key=item["key"], written=[], pending=False, error=None)
+            row = protocol.TrustRow(key=item["key"], written=[], pending=False, error=None, crls=None)
             self._rows[item["key"]] = row
             key = ServedKey(item)
             try:
@@ -150,22 +186,88 @@ class _Update:
                 "same roots reject it. Add that root, or change its issuer"
             )
 
-    def _update_file(self, file: _File) -> None:
+    def _plan(self, file: _File) -> _Plan:
         self._check_path(file)
         old = _read(file)
+        content = old.content if old and old.content.strip() else b""
         gap = self._request["gaps"].get(file.option)
-        if gap and self._request["are_gaps_predicted"]:
-            self._report_change(file, old, "(known once the CA has signed)\n")
-        elif old is None and not self._task.check_mode and not any(key.key_id for key in file.keys):
+        if file.option == "ca_file":
+            roots = _parse(content, trusted_cas.parse)
+            return _Plan(file, old, gap, trust_contents.plan_roots(self._request, roots, bool(gap)))
+
+        crls = _parse(content, crl_sets.parse)
+        if any(key.item["crl_ca"] != file.keys[0].item["crl_ca"] for key in file.keys):
+            raise OptionError("the items that share it differ in crl_ca; give each CA a file of its own")
+        single = self._request["single_cas"].get(file.keys[0].item["key"])
+        if single:
+            gap = single["gap"]
+            return _Plan(
+                file, old, gap, trust_contents.plan_single_crl(self._request, crls, single["certificate"], bool(gap))
+            )
+
+        own_chains: dict[str, list[x509.Certificate]] = {}
+        for key in file.keys:
+            chain = own_chains.setdefault(key.key_id or "", [])
+            chain.extend(map(x509_loading.load_certificate, key.ders[1:]))
+        replaced = [key.key_id for key in file.keys if key.key_id and key.item["key"] in self._request["replaced_keys"]]
+        return _Plan(file, old, gap, trust_contents.plan_crls(self._request, crls, own_chains, replaced, bool(gap)))
+
+    def _update_file(self, plan: _Plan) -> None:
+        file = plan.file
+        content = plan.content
+        if plan.gap and plan.gap["is_predicted"]:
+            self._report_change(file, plan.old, "(known once the CA has signed)\n")
+            return
+        if plan.old is None and not self._task.check_mode and not any(key.key_id for key in file.keys):
             self._warnings.append(f"{file.path} is not written until its key exists")
-        elif gap and self._request["can_wait"] and _can_wait(file, old):
-            self._warnings.append(f"{file.path} was not brought up to date: {gap['message']}")
-        elif gap:
-            self._fail(file, gap)
-        elif file.option == "ca_file":
-            self._write(file, old, "".join(self._request["roots"]))
-        else:
-            self._update_crls(file, old)
+            return
+
+        needed = self._request["needed"] or []
+        entries = content.list_entries(needed)
+        if entries:
+            self._write(plan, entries)
+        for entry in content.list_kept(needed):
+            self._warnings.append(
+                f"{file.path} keeps {entry.description}, which its CA no longer reports, because valid certificates "
+                "depend on it. Run rotate to replace those; to drop it now, remove the file"
+            )
+        for problem in content.problems:
+            self._fail(file, {"class": StateError.__name__, "message": problem})
+        if plan.gap and self._can_wait(plan, plan.gap):
+            self._warnings.append(f"{file.path} was not brought up to date for {plan.gap['error']['message']}")
+        elif plan.gap:
+            self._fail(file, plan.gap["error"])
+        if file.option == "crl_file" and entries:
+            self._examine_crls(plan, entries)
+
+    def _can_wait(self, plan: _Plan, gap: protocol.Gap) -> bool:
+        """Return whether the services can work with what the file has of a gap's CAs, until a later run."""
+        awaited = plan.content.awaited
+        if not (gap["can_wait"] and plan.content.present) or (awaited and self._request["is_incident"]):
+            return False
+        if plan.file.option == "ca_file":
+            return True
+        return not any(crl_sets.expires_by(crl, times.now() + _URGENT) for crl in _load_crls(awaited))
+
+    def _examine_crls(self, plan: _Plan, entries: Sequence[Entry]) -> None:
+        """Report the dates of the file's CRLs, and those that expire although no gap explains that."""
+        dates: dict[str, protocol.CrlDates] = {}
+        present = {entry.text for entry in plan.content.present}
+        crls = _load_crls(entries)
+        self._warnings += shared_issuer_names.list_warnings(_load_crls(plan.content.present), crls)
+        for entry, crl in zip(entries, crls):
+            if entry.ca_id and entry not in plan.content.former:
+                dates.setdefault(entry.ca_id, crl_sets.read_dates(crl))
+            if entry in plan.content.awaited or entry in plan.content.former or plan.content.problems:
+                continue
+            if entry.has_expired:
+                message = f"{entry.description} has expired. {crl_sets.offer_renewal()}"
+                self._fail(plan.file, {"class": StateError.__name__, "message": message})
+            elif entry.text in present and crl_sets.expires_by(crl, times.now() + _URGENT):
+                remedy = crl_sets.offer_renewal()
+                self._warnings.append(f"{plan.file.path}: {entry.description} expires within two days. {remedy}")
+        for key in plan.file.keys:
+            self._rows[key.item["key"]]["crls"] = dates
 
     def _check_path(self, file: _File) -> None:
         items = self._task.params["keys"]
@@ -176,31 +278,18 @@ class _Update:
         if not os.path.isabs(file.path) or os.path.realpath(file.path) in taken:
             raise OptionError("give an absolute path that is not used for another kind of file")
 
-    def _update_crls(self, file: _File, old: safe_files.ExistingFile | None) -> None:
-        own_chains: dict[str, list[x509.Certificate]] = {}
-        for key in file.keys:
-            chain = own_chains.setdefault(key.key_id or "", [])
-            chain.extend(map(x509_loading.load_certificate, key.ders[1:]))
-        try:
-            present = crl_sets.parse(old.content) if old and old.content.strip() else []
-        except FormatError as error:
-            raise FileError(f"its CRLs cannot be read ({error}); remove it, and run again") from error
-        replaced = [key.key_id for key in file.keys if key.key_id and key.item["key"] in self._request["replaced_keys"]]
-        crls = crl_sets.select(self._request, own_chains, present, replaced)
-        self._write(file, old, "".join(map(trusted_cas.encode, crls)))
-        self._warnings += shared_issuer_names.list_warnings(present, crls)
-
-        for crl in crls:
-            name = f"the CRL of {crl.issuer.rfc4514_string()}"
-            if crl_sets.expires_by(crl, times.now()):
-                raise StateError(f"{name} has expired. {crl_sets.offer_renewal()}")
-            if crl in present and crl_sets.expires_by(crl, times.now() + _URGENT):
-                self._warnings.append(f"{file.path}: {name} expires within two days. {crl_sets.offer_renewal()}")
-
-    def _write(self, file: _File, old: safe_files.ExistingFile | None, text: str) -> None:
+    def _write(self, plan: _Plan, entries: Sequence[Entry]) -> None:
+        file = plan.file
+        old = plan.old
+        text = "".join(entry.text for entry in entries)
         if old and old.content == text.encode():
             return
         safe_files.check_target(file.path, created=safe_directories.list_missing_parents(file.path))
+        dropped = [
+            entry for entry in trust_entries.list_missing(plan.content.present, entries) if not entry.has_expired
+        ]
+        if old and dropped:
+            self._keep_copy(file, old, dropped)
         if not self._task.check_mode:
             for key in file.keys:
                 service_updates.mark_pending(key, self._task, self._state_dir)
@@ -209,6 +298,20 @@ class _Update:
             new = safe_files.NewFile(file.path, text.encode(), **protection, needs_attributes=True)
             safe_files.replace_all([new], [old])
         self._report_change(file, old, text)
+
+    def _keep_copy(self, file: _File, old: safe_files.ExistingFile, dropped: Sequence[Entry]) -> None:
+        """Name the entries that a file loses, and copy it to where no service looks for roots."""
+        names = ", ".join(entry.description for entry in dropped)
+        variable = "keyops_trusted_roots" if file.option == "ca_file" else "keyops_crls"
+        remedy = f"If that is not intended, add it to {variable}"
+        if self._task.check_mode:
+            self._warnings.append(f"{file.path} would lose {names}. {remedy}")
+            return
+        directory = os.path.join(self._state_dir, "dropped")
+        path = os.path.join(directory, f"{canonical.hash_bytes(old.content)[:32]}.pem")
+        safe_files.create_private_directory(directory)
+        safe_files.replace(safe_files.NewFile(path, old.content))
+        self._warnings.append(f"{file.path} no longer has {names}. {remedy}; the former file is in {path}")
 
     def _report_change(self, file: _File, old: safe_files.ExistingFile | None, text: str) -> None:
         # Only the blocks are shown, because the text around them could be anything.
@@ -246,10 +349,26 @@ def _read(file: _File) -> safe_files.ExistingFile | None:
     return old
 
 
-def _can_wait(file: _File, old: safe_files.ExistingFile | None) -> bool:
-    """Return whether the services can work with the present file until a later run."""
-    if old is None or not old.content.strip():
-        return False
-    if file.option == "ca_file":
-        return True
-    return not any(crl_sets.expires_by(crl, times.now() + _URGENT) for crl in crl_sets.parse(old.content))
+def _parse(content: bytes, parse: Callable[[bytes], list[_Signed]]) -> list[_Signed]:
+    """Return the roots or CRLs in a file's content, which may be empty."""
+    try:
+        return parse(content) if content else []
+    except FormatError as error:
+        raise FileError(f"its content cannot be read ({error}); remove it, and run again") from error
+
+
+def _load_crls(entries: Sequence[Entry]) -> list[x509.CertificateRevocationList]:
+    return [crl_sets.parse(entry.text.encode())[0] for entry in entries]
+
+
+def _describe_former_entries(plans: Sequence[_Plan]) -> list[protocol.FormerEntry]:
+    described = []
+    for plan in plans:
+        own_ids = set()
+        for key in plan.file.keys if plan.content.former else ():
+            own_ids.update(trusted_cas.read_issuer_identifier(x509_loading.load_certificate(der)) for der in key.ders)
+        for entry in plan.content.former:
+            described.append(
+                protocol.FormerEntry(ca_id=entry.ca_id, key_id=entry.key_id, is_own=entry.ca_id in own_ids)
+            )
+    return described

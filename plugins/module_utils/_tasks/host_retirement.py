@@ -22,6 +22,7 @@ _DIRECTORIES = (
     "data",
     "disks",
     "exports",
+    "dropped",
     "leftovers",
     "locks",
     "probes",

@@ -288,6 +288,12 @@ class DeclaredKey(TypedDict, total=False):
     crl_file: Annotated[
         str, Option("A file to maintain with the CRLs of all CAs under those roots.", ["key_services"], "services")
     ]
+    crl_ca: Annotated[
+        dict[str, Any],
+        Option(
+            "The only CA whose CRL `crl_file` gets: its `certificate`, and its `host`.", ["key_services"], "services"
+        ),
+    ]
     rotation_dir: Annotated[
         str,
         Option(

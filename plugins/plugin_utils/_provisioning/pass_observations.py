@@ -63,6 +63,7 @@ class PassObservations:
     def _apply(self, keys: ObservedKeys) -> None:
         key_ids = {row["key"]: row["key_id"] for row in self.outcome.generated.rows}
         served = {item["key"] for item in self.params["serve"]}
+        with_crls = {item["key"] for item in self.params["serve"] if item["crl_file"]}
         certified = self._list_certified()
         observed_keys.respell(keys, [item["key"] for item in self.params["generate"]])
         for item in self.params["generate"]:
@@ -78,6 +79,8 @@ class PassObservations:
             if observed.has_services and key not in served:
                 observed.is_pending = False  # its item no longer names a service that could be notified
             observed.has_services = key in served
+            if key not in with_crls:
+                observed.crls = {}
             if key not in key_ids:
                 continue
 

@@ -126,6 +126,8 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
     observed.set_found(state.inspections.rows[key]["key_id"])
     observed.ahead = state.params["ahead"]
     observed.has_services = key in state.items.served
+    if not state.items.served.get(key, {}).get("crl_file"):
+        observed.crls = {}
     if state.inspections.rows[key]["is_restored"]:
         observed.set_rolled_back()
     _apply_ca_change(state, key, observed)

@@ -6,6 +6,7 @@
 
 1. The first pass rotates what depends on no intermediate CA in the batch. A host's own CAs come before all else.
 2. Each CA on a host or a token is asked once for its CRL. The reply shows whether the CA has changed.
+   A host that is down still has its CAs asked, and fails only then.
 3. One more pass for each level of intermediates rotates the keys below them (_rotation/ca_passes.py).
 4. Two more passes switch the keys on shared HSMs (_rotation/shared_switches.py).
 """
@@ -17,6 +18,7 @@ from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import HostUnreachable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants, crl_renewals
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, order, problems
@@ -65,7 +67,15 @@ class Rotate(Routine[Inputs]):
             self._crl_tickets = []
             self._switch_shared_keys()
             return
-        self._run_pass({})  # 1
+        try:
+            self._run_pass({})  # 1
+        except HostUnreachable:
+            self._renew_crls_without_host()
+            raise
+        except Stopped as interruption:
+            if interruption.result["error_class"] == HostError.__name__:  # as an unreachable host in a batch is
+                self._renew_crls_without_host()
+            raise
         self._await_crls()  # 2
         self._rotate_below_cas()  # 3
         if not self.inputs.get("defers_shared_keys"):
@@ -74,9 +84,7 @@ class Rotate(Routine[Inputs]):
     def build_result(self) -> TaskResult:
         found = [problems.read(self._result)] if "error_class" in self._result else []
         found += self._problems
-        for context, ticket in self._crl_tickets or ():
-            if ticket.answer.problem:
-                found.append(problems.add_context(ticket.answer.problem, context, HostError))
+        found += self._list_crl_problems()
         return {
             **select_values(self._result),
             "changed": self.run.has_changed,  # keyops_rotation covers all tasks of the role
@@ -162,7 +170,7 @@ class Rotate(Routine[Inputs]):
         """Have the next wait also renew the CRLs, once every host has finished the first pass over its CAs."""
         self.run.stage = order.below_cas(1)
         self._crl_tickets = []
-        if not self._progress["crls"]:
+        if not self._progress.get("crls", True):
             return
         default_issuer = self._options.get("issuer")
         try:
@@ -182,10 +190,29 @@ class Rotate(Routine[Inputs]):
                 batch=f"CRL {self.run.scope} {renewal['ca']}",
                 position=position,
                 days=renewal["days"],
-                dependants=self._progress["dependants"],
+                dependants=self._progress.get("dependants", {}),
             )
             context = f"the CA {certificate} on {host or 'the controller'} cannot renew its CRL"
             self._crl_tickets.append((context, self.run.send(errand)))
+
+    def _renew_crls_without_host(self) -> None:
+        """Ask the CAs of a host that is down, since it may be their only member, and others still need their CRLs."""
+        if self._options["compromised"]:
+            return
+        if self._crl_tickets is None:
+            self._send_crl_errands()
+        if not self._crl_tickets:
+            return
+        self.run.wait()
+        for problem in self._list_crl_problems():
+            self.run.warn(f"{self.run.play.host}: {problem['msg']}")
+
+    def _list_crl_problems(self) -> list[Problem]:
+        found = []
+        for context, ticket in self._crl_tickets or ():
+            if ticket.answer.problem:
+                found.append(problems.add_context(ticket.answer.problem, context, HostError))
+        return found
 
     def _await_crls(self) -> None:
         """Wait for the CRLs, unless an earlier wait has. A host with nothing else to do then usually needs no task."""

@@ -19,6 +19,7 @@ from typing import Any, Generic, TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import HostUnreachable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import Entry, PlayAccess
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import order, problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Pause
@@ -89,6 +90,9 @@ class Run:
             duty: The module gets the vault with this login. Only then is that evaluated.
             common: The task's own options that the module gets too.
             entry: See ``PlayAccess.run_module``.
+
+        Raises:
+            HostUnreachable: The host does not answer.
         """
 
         def run_module() -> TaskResult:
@@ -97,9 +101,14 @@ class Run:
                 vault = self.play.select_vault(duty) if duty else {}
             except OptionError as error:
                 return {"changed": False, "failed": True, **problems.of_error(error)}
-            return self.play.run_module(module, {**shared, **vault, **options}, entry)
+            try:
+                return self.play.run_module(module, {**shared, **vault, **options}, entry)
+            except HostUnreachable as error:  # journaled, because a routine may still wait before it passes that on
+                return {"unreachable": True, "msg": str(error)}
 
         result = self._take_step(module, run_module)
+        if result.get("unreachable"):
+            raise HostUnreachable(result["msg"])
         self.has_changed |= bool(result.get("changed"))
         return result
 

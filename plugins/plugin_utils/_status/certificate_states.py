@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     known_cas,
+    member_crls,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     ca_copies,
@@ -71,10 +72,12 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
     now = times.now()
     keys_by_host = observed_keys.read_all(vault, hosts)
     noted = NotedStates(vault, keys_by_host)
+    crls = member_crls.CurrentCrls(vault, keys_by_host)
     sightings = key_sightings.find(vault, keys_by_host, events)
     rows = []
     in_use = []
     former_ca = []
+    outdated_crls = []
     unrecorded = []
     for host, keys in sorted(keys_by_host.items()):
         if not keys and host != "localhost" and host not in noted.out_of_service:
@@ -89,9 +92,12 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
                 in_use.append(observed.certificate)
             if observed.has_former_ca and state in IN_TIME:
                 former_ca.append(rows[-1])
+            if state != WITHDRAWN and crls.is_lacking(observed, now):
+                outdated_crls.append(rows[-1])
 
     rows.sort(key=lambda row: row["expires"] or "")
-    return CertificateReport(rows, _summarize(rows, _describe_cas(vault, in_use, now), unrecorded, former_ca))
+    summary = _summarize(rows, _describe_cas(vault, in_use, now), unrecorded, former_ca, outdated_crls)
+    return CertificateReport(rows, summary)
 
 
 def read_cas(vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> list[CaRow]:
@@ -230,7 +236,11 @@ def _evaluate_crl(dates: CaDates, now: datetime.datetime, is_engine: bool) -> st
 
 
 def _summarize(
-    rows: Sequence[InstalledRow], cas: list[CaRow], unrecorded: list[str], former_ca: list[InstalledRow]
+    rows: Sequence[InstalledRow],
+    cas: list[CaRow],
+    unrecorded: list[str],
+    former_ca: list[InstalledRow],
+    outdated_crls: list[InstalledRow],
 ) -> CertificateSummary:
     def select(states: Collection[str]) -> list[InstalledRow]:
         return [row for row in rows if row["state"] in states][:_MAX_EXAMPLES]
@@ -258,6 +268,7 @@ def _summarize(
         requested=requested[:_MAX_EXAMPLES],
         unverified=unverified[:_MAX_EXAMPLES],
         former_ca=former_ca,
+        outdated_crls=outdated_crls,
         cas=cas,
         unrecorded_hosts=unrecorded,
     )

@@ -178,6 +178,8 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
         aims.append("replace the certificates that are overdue or unusable")
     if any(ca["crl_state"] in certificate_states.OVERDUE for ca in summary["cas"] if not ca["mount"]):
         aims.append("renew the CRL")
+    if summary["outdated_crls"]:
+        aims.append("give the members the current CRLs")
     if summary["rolled_back"]:
         aims.append("repeat the changes that were rolled back")
     if summary["unverified"]:

@@ -149,6 +149,7 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
     unseen = [row for row in summary["unknown"] if not row["seen"] and not row["requested"]]
     rolled_back = summary.get("rolled_back", [])
     former_ca = [f"{row['host']}:{row['key']}: its CA has another key or root" for row in summary.get("former_ca", [])]
+    old_crls = [f"{row['host']}:{row['key']}: its crl_file is out of date" for row in summary.get("outdated_crls", [])]
 
     def format_rows(rows: Sequence[InstalledRow], states: Iterable[str], pattern: str) -> list[str]:
         total = sum(counts[state] for state in states)
@@ -161,6 +162,7 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
         "UNUSABLE": format_rows(summary["unusable"], certificate_states.UNUSABLE, "{state}, and no successor was seen"),
         "ROLLED BACK": format_rows(rolled_back, [certificate_states.ROLLED_BACK], "its services rejected a change"),
         "Former CA": _truncate(former_ca),
+        "OLD CRL": _truncate(old_crls),
         "Not verified": format_rows(summary["unverified"], ["unverified"], "its services may have another certificate"),
         "Unknown": format_rows(unseen, ["unknown"], "the key or its certificate was not seen"),
         "Lost": format_rows(summary["requested"], ["requested"], "its recovery was requested on {requested:.10}"),

@@ -15,19 +15,28 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ca_inventory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory, InventoryCa
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
+    HostFailed,
+    add_warnings,
+    explain_malformed_reply,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import ca_reports, trust_lists, trust_requests
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import member_crls, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import (
+    ca_reports,
+    former_entries,
+    trust_lists,
+    trust_requests,
+)
 
 
 @dataclass(frozen=True)
@@ -68,6 +77,7 @@ class Member:
         roots, crls = (scope.evaluate_fully(variables.get(name), name) for name in names)
         cas = CaInventory(templar, variables, is_local).list_all(self._scope)
         self._lists = trust_lists.read(roots, crls if self._needs_crls else None, cas)
+        trust_lists.add_single_cas(self._lists, items, cas)
         self._cas = trust_requests.select_cas(self._lists, cas, self._needs_crls)
 
     def plan(self) -> TaskResult:
@@ -89,14 +99,21 @@ class Member:
         for ca in self._cas:
             is_provisioned = self._caller == "provision" and ca.item_host in self._variables["ansible_play_hosts_all"]
             reports[ca.name].is_predicted &= is_provisioned and not self._is_in_later_batch(ca)
-        request = trust_requests.build(self._lists, self._cas, reports, can_wait=self._caller != "compromise")
+        request = trust_requests.build(self._lists, self._cas, reports)
+        request["is_incident"] = self._caller == "compromise"
         request["replaced_keys"] = list(self._replaced_keys) if self._host.check_mode else []
         reply = self._host.connection.call(protocol.TRUST, request)
+        if reply.relay:
+            request["needed"] = former_entries.list_needed(self._host, request, reply.relay)
+            reply = self._host.connection.call(protocol.TRUST, request)
 
         verb = "would be" if self._host.check_mode else "was"
         for path in dict.fromkeys(path for row in reply.results for path in row["written"]):
             self._host.show(escape_controls(f"{self._host.name}: {path} {verb} updated"))
-        result = add_warnings(dict(reply.raw), _warn_of_banned_roots(request))
+        warnings = _warn_of_banned_roots(request)
+        warnings += self._warn_of_omitted_revocations(reports)
+        warnings += self._record_crls(reply.results)
+        result = add_warnings(dict(reply.raw), warnings)
         result["changed_keys"] = [row["key"] for row in reply.results if row["written"]]
         # A rotation has already notified the services of the keys that were pending before.
         pending = [row["key"] for row in reply.results if row["pending"]]
@@ -105,6 +122,26 @@ class Member:
         if errors:
             raise HostFailed({**result, **Failure.of_keys(errors).build_result()})
         return result
+
+    def _warn_of_omitted_revocations(self, reports: Mapping[str, ca_reports.CaReport]) -> list[str]:
+        """Warn where ``crl_ca`` leaves out a revocation that only a CA's former key or name lists."""
+        warnings = []
+        for key, name in self._lists.single_names.items():
+            report = reports[name]
+            if report.chains and crl_sets.has_other_revocations(trusted_cas.load(report.chains)[0], report.crls):
+                warnings.append(
+                    f"{key}: its crl_file lacks the revocations under a former name of the CA in crl_ca, so its "
+                    "services still accept those certificates. Have them trust only the CA's present certificate"
+                )
+        return warnings
+
+    def _record_crls(self, rows: Sequence[protocol.TrustRow]) -> list[str]:
+        """Record for the status which CRLs the host has, and return warnings."""
+        if self._host.check_mode:
+            return []
+        crls_by_key = {row["key"]: row["crls"] for row in rows if row["crls"] is not None}
+        with explain_malformed_reply("its CRLs"):
+            return member_crls.record(self._host.vault, self._host.name, crls_by_key)
 
     def _name_topic(self, ca: InventoryCa) -> str:
         """Return the name of a CA's report. It is asked again after its own batch, which may have changed it."""

@@ -7,8 +7,9 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies, crl_dates, crl_sets, trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, OptionError
@@ -31,12 +32,16 @@ class TrustLists:
     Attributes:
         root_names: The names of the declared CAs that are trusted roots.
         signers: The certificates in ``keyops_crls``, which are not trusted by themselves.
+        single_names: By key reference, the name of the declared CA in its ``crl_ca``.
+        single_certificates: By key reference, the certificate of any other such CA.
     """
 
     roots: list[str] = field(default_factory=list)
     root_names: list[str] = field(default_factory=list)
     crls: list[SourcedCrl] = field(default_factory=list)
     signers: list[str] = field(default_factory=list)
+    single_names: dict[str, str] = field(default_factory=dict)
+    single_certificates: dict[str, str] = field(default_factory=dict)
 
 
 def read(roots: object, crls: object, cas: Sequence[InventoryCa]) -> TrustLists:
@@ -55,6 +60,24 @@ def read(roots: object, crls: object, cas: Sequence[InventoryCa]) -> TrustLists:
         except KeyopsError as error:
             raise type(error)(f"{CRLS}[{index}]: {error}. Give a file with complete CRLs in PEM or DER") from error
     return lists
+
+
+def add_single_cas(lists: TrustLists, items: Iterable[Mapping[str, Any]], cas: Sequence[InventoryCa]) -> None:
+    """Add the CAs in the option ``crl_ca`` of these items of key_services, or raise an error that names the item."""
+    for item in items:
+        entry = item.get("crl_ca")
+        if not entry:
+            continue
+        try:
+            if not item.get("crl_file"):
+                raise OptionError("it applies only to crl_file; set that, or remove it")
+            if entry.get("host") or _search_declared(entry, cas):
+                lists.single_names[item["key"]] = _find_declared(entry, cas).name
+            else:
+                facts = ca_replies.parse(_read_content(entry["certificate"]), "its content")[0]
+                lists.single_certificates[item["key"]] = trusted_cas.encode(x509_loading.load_certificate(facts.der))
+        except KeyopsError as error:
+            raise type(error)(f"keyops_keys: {item['key']}: crl_ca: {error}") from error
 
 
 def _to_list(value: object) -> Sequence[object]:
@@ -76,6 +99,14 @@ def _add_root(lists: TrustLists, entry: object, cas: Sequence[InventoryCa]) -> N
 def _find_declared(entry: Mapping[str, object], cas: Sequence[InventoryCa]) -> InventoryCa:
     if "certificate" not in entry or entry.keys() - {"host", "certificate"}:
         raise OptionError("a declared CA has the options host and certificate, and no others")
+    ca = _search_declared(entry, cas)
+    if ca is None:
+        host = entry.get("host") or "the controller"
+        raise OptionError(f"no item with purpose ca and no issuer has that certificate on {host}")
+    return ca
+
+
+def _search_declared(entry: Mapping[str, object], cas: Sequence[InventoryCa]) -> InventoryCa | None:
     host = str(entry.get("host") or "")
     path = str(entry["certificate"])
     if not host or named_hosts.is_controller(host):
@@ -84,7 +115,7 @@ def _find_declared(entry: Mapping[str, object], cas: Sequence[InventoryCa]) -> I
     for ca in cas:
         if host in (ca.host, ca.item_host) and os.path.normpath(path) in map(os.path.normpath, ca.certificates):
             return ca
-    raise OptionError(f"no item with purpose ca and no issuer has that certificate on {host or 'the controller'}")
+    return None
 
 
 def _add_crls(lists: TrustLists, entry: object, source: str) -> None:

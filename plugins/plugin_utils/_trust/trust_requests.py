@@ -6,7 +6,7 @@
 
 - A root comes from the controller, or from the host that ``keyops_trusted_roots`` names for it.
 - The vault's copy of such a root counts only if it has signed itself and a declared CA that this run has reached.
-- A CA that may be under the roots and has not answered leaves a gap, and the member keeps its file.
+- A CA that may be under the roots and has not answered leaves a gap, and the member keeps its entries.
 """
 
 from __future__ import annotations
@@ -20,7 +20,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     record_missing_library,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import SourcedCrl, TrustRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import (
+    Gap,
+    SingleCa,
+    SourcedCrl,
+    TrustRequest,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust.ca_reports import CaReport
@@ -28,12 +33,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust.trust_list
 
 try:
     from cryptography import x509
-    from cryptography.hazmat.primitives.asymmetric import rsa
 except ImportError as error:
     record_missing_library(error)
-
-#: With a larger exponent, an attacker can construct an RSA key that verifies an existing signature.
-_MAX_RSA_EXPONENT = 65537
 
 
 def select_cas(lists: TrustLists, cas: Sequence[InventoryCa], needs_crls: bool) -> list[InventoryCa]:
@@ -45,33 +46,35 @@ def select_cas(lists: TrustLists, cas: Sequence[InventoryCa], needs_crls: bool) 
     for ca in cas:
         lineage = _list_lineage(ca, cas)
         is_root_declared = lineage[-1].parent == lineage[-1].name
-        if lists.roots or not is_root_declared or any(above.name in lists.root_names for above in lineage):
+        may_be_trusted = lists.roots or not is_root_declared or any(above.name in lists.root_names for above in lineage)
+        if may_be_trusted or ca.name in lists.single_names.values():
             selected.append(ca)
     return selected
 
 
-def build(
-    lists: TrustLists, cas: Sequence[InventoryCa], reports: Mapping[str, CaReport], can_wait: bool
-) -> TrustRequest:
+def build(lists: TrustLists, cas: Sequence[InventoryCa], reports: Mapping[str, CaReport]) -> TrustRequest:
     """Return the request for a member. ``reports`` has the answer of each CA by its name."""
-    roots = trusted_cas.load(lists.roots)
+    declared_roots = []
     root_gaps = []
     for ca in cas:
         if ca.name in lists.root_names:
             found = _list_roots(ca, cas, reports)
-            roots += found
+            declared_roots += found
             if not found:
                 root_gaps.append(ca)
+    roots = trusted_cas.load(lists.roots) + declared_roots
 
     request = TrustRequest(
         roots=sorted({trusted_cas.encode(root) for root in roots}),
+        declared_roots=[trusted_cas.encode(root) for root in declared_roots],
         cas=list(lists.signers),
         banned=[],
         crls=list(lists.crls),
         gaps={},
-        can_wait=False,
-        are_gaps_predicted=False,
+        single_cas=_describe_single_cas(lists, cas, reports),
+        is_incident=False,
         replaced_keys=[],
+        needed=None,
     )
     for ca in cas:
         report = reports[ca.name]
@@ -81,18 +84,46 @@ def build(
 
     trusted = trusted_cas.list_under(roots, trusted_cas.load(request["cas"]))
     relevant = [ca for ca in cas if not reports[ca.name].is_excluded and _may_be_trusted(ca, cas, reports, trusted)]
-    gaps = root_gaps + [ca for ca in relevant if reports[ca.name].problem and ca not in root_gaps]
-    problems = [_explain(ca, cas, reports) for ca in gaps]
+    silent = root_gaps + [ca for ca in relevant if reports[ca.name].problem and ca not in root_gaps]
     if root_gaps:
-        request["gaps"]["ca_file"] = problems[0]
-    if problems:
-        message = ". Also, ".join(dict.fromkeys(problem["message"] for problem in problems))
-        request["gaps"]["crl_file"] = {"class": problems[0]["class"], "message": message}
+        request["gaps"]["ca_file"] = _describe_gap(root_gaps, cas, reports)
+    if silent:
+        request["gaps"]["crl_file"] = _describe_gap(silent, cas, reports)
     elif any(reports[ca.name].is_changing for ca in relevant):
-        request["gaps"]["crl_file"] = {"class": StateError.__name__, "message": "a CRL is due"}
-    request["can_wait"] = can_wait and all(problem["class"] == HostError.__name__ for problem in problems)
-    request["are_gaps_predicted"] = all(reports[ca.name].is_predicted for ca in gaps)
+        request["gaps"]["crl_file"] = _predict_new_crl()
     return request
+
+
+def _describe_single_cas(
+    lists: TrustLists, cas: Sequence[InventoryCa], reports: Mapping[str, CaReport]
+) -> dict[str, SingleCa]:
+    described = {key: SingleCa(certificate=text, gap=None) for key, text in lists.single_certificates.items()}
+    by_name = {ca.name: ca for ca in cas}
+    for key, name in lists.single_names.items():
+        report = reports[name]
+        is_unproven = report.is_stored and not _list_roots(by_name[name], cas, reports)
+        if report.problem or is_unproven:
+            described[key] = SingleCa(certificate="", gap=_describe_gap([by_name[name]], cas, reports))
+        else:
+            described[key] = SingleCa(
+                certificate=report.chains[0], gap=_predict_new_crl() if report.is_changing else None
+            )
+    return described
+
+
+def _describe_gap(silent: Sequence[InventoryCa], cas: Sequence[InventoryCa], reports: Mapping[str, CaReport]) -> Gap:
+    problems = [_explain(ca, cas, reports) for ca in silent]
+    message = ". Also, ".join(dict.fromkeys(problem["message"] for problem in problems))
+    return Gap(
+        error={"class": problems[0]["class"], "message": message},
+        can_wait=all(problem["class"] == HostError.__name__ for problem in problems),
+        is_predicted=all(reports[ca.name].is_predicted for ca in silent),
+    )
+
+
+def _predict_new_crl() -> Gap:
+    """Return the gap that check mode leaves where a real run would sign a CRL."""
+    return Gap(error={"class": StateError.__name__, "message": "a CRL is due"}, can_wait=False, is_predicted=True)
 
 
 def _list_lineage(ca: InventoryCa, cas: Sequence[InventoryCa]) -> list[InventoryCa]:
@@ -138,12 +169,7 @@ def _list_roots(ca: InventoryCa, cas: Sequence[InventoryCa], reports: Mapping[st
 
 
 def _is_proven(root: x509.Certificate, witnesses: Sequence[x509.Certificate]) -> bool:
-    if not trusted_cas.has_issued(root, root):
-        return False
-    key = root.public_key()
-    if isinstance(key, rsa.RSAPublicKey) and key.public_numbers().e > _MAX_RSA_EXPONENT:
-        return False
-    return any(trusted_cas.has_issued(root, witness) for witness in witnesses)
+    return trusted_cas.has_issued(root, root) and trusted_cas.is_proven(root, witnesses)
 
 
 def _explain(ca: InventoryCa, cas: Sequence[InventoryCa], reports: Mapping[str, CaReport]) -> ErrorRow:

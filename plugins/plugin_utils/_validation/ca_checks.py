@@ -55,7 +55,8 @@ class CaChecks:
 
         if any(item.has_trust_files for item in host.declarations):
             needs_crls = any(item["crl_file"] for item in host.items["key_services"])
-            lists = [host.values[trust_lists.ROOTS], host.values[trust_lists.CRLS] if needs_crls else None]
+            limited = [item for item in host.items["key_services"] if item["crl_ca"]]
+            lists = [host.values[trust_lists.ROOTS], host.values[trust_lists.CRLS] if needs_crls else None, limited]
             if repr(lists) not in self._trust_findings:
                 self._trust_findings[repr(lists)] = self._check_trust(*lists)
             host.findings.extend(self._trust_findings[repr(lists)])
@@ -88,16 +89,17 @@ class CaChecks:
                     _check_constraints(csr, item, ca.host, findings)
             address = ca.parent
 
-    def _check_trust(self, roots: object, crls: object) -> Findings:
+    def _check_trust(self, roots: object, crls: object, limited: Any) -> Findings:
         findings = Findings()
-        if has_gaps([roots, crls]):
+        if has_gaps([roots, crls, [item["crl_ca"] for item in limited]]):
             return findings
         entries = roots if isinstance(roots, list) else [roots]
-        if any(isinstance(entry, Mapping) for entry in entries) and not self._knows_all_cas:
+        if (limited or any(isinstance(entry, Mapping) for entry in entries)) and not self._knows_all_cas:
             findings.unchecked.append(f"{trust_lists.ROOTS}: an item that could not be read may declare one of its CAs")
             return findings
         with findings.collect(trust_lists.ROOTS):
-            trust_lists.read(roots, crls, self._cas)
+            lists = trust_lists.read(roots, crls, self._cas)
+            trust_lists.add_single_cas(lists, limited, self._cas)
         return findings
 
     @cached_property

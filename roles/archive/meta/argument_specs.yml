@@ -17,11 +17,11 @@ argument_specs:
           - An item accepts C(key), C(purpose), C(names), C(usage), C(algorithm), C(request), C(issuer), C(certificate),
             C(reload), C(owner), C(group), C(mode), C(passphrase), C(format), C(state), C(regenerate), C(lost),
             C(destroy_unarchived), C(archive), C(key_owner), C(accept_declared_usage), C(certificates), C(restart),
-            C(verify), C(leaf), C(chain), C(fullchain), C(ca_file), C(crl_file), C(rotation_dir), C(reuse_key),
-            C(old_keys), C(split_shared), C(pin), C(shared_hsm), C(unwrap), C(through_memory), C(certificate_on_token),
-            C(accept_findings), C(extractable), C(certificates_path), C(path), C(subject), C(subject_alt_name),
-            C(extended_key_usage), C(extensions), C(certificate_authority), C(path_length), C(name_constraints),
-            C(tls_feature), C(challenge_password), C(possession), C(require_receipt).
+            C(verify), C(leaf), C(chain), C(fullchain), C(ca_file), C(crl_file), C(crl_ca), C(rotation_dir),
+            C(reuse_key), C(old_keys), C(split_shared), C(pin), C(shared_hsm), C(unwrap), C(through_memory),
+            C(certificate_on_token), C(accept_findings), C(extractable), C(certificates_path), C(path), C(subject),
+            C(subject_alt_name), C(extended_key_usage), C(extensions), C(certificate_authority), C(path_length),
+            C(name_constraints), C(tls_feature), C(challenge_password), C(possession), C(require_receipt).
         type: list
         elements: dict
         default: []

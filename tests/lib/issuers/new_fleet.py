@@ -21,6 +21,7 @@ class NewFleet:
 
     def __init__(self, directory: Path, *names: str) -> None:
         self.directory = directory
+        self.unreachable: set[str] = set()
         self.hosts = {name: {"keyops_state_dir": f"{directory}/{name}/state", "keyops_keys": []} for name in names}
         for name in names:
             (directory / name).mkdir(mode=0o700)
@@ -45,7 +46,7 @@ class NewFleet:
 
     def play(self, run: Run, **variables: object) -> Outcome:
         """Run a playbook in this process, with these variables for all hosts."""
-        site = Site(self.directory / "inventory.json", variables, self.hosts)
+        site = Site(self.directory / "inventory.json", variables, self.hosts, unreachable=frozenset(self.unreachable))
         with mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.directory / "controller")):
             return playbooks.play(site, run)
 

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, periods, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import CrlDates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
@@ -35,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 #: How long the time of a sighting is kept, so that a repeated run writes nothing.
 _SIGHTING_PERIOD = datetime.timedelta(days=1)
+_MAX_CRLS = 1000
 
 
 @dataclass(frozen=True)
@@ -77,6 +79,7 @@ class ObservedKey:
         former_ca: The digest of the certificate, if its CA's host now has another key or chain.
         certified_key: The ID of the key that last had a certificate here. It is stored only without a certificate.
         seen_key: The ID of the key that was ``seen``. It is stored only with ``certified_key``.
+        crls: By key identifier, the CRLs in the item's ``crl_file``.
         is_missed_now: This run has not found the key. It is not stored.
     """
 
@@ -91,6 +94,7 @@ class ObservedKey:
     former_ca: str = ""
     certified_key: str = ""
     seen_key: str = ""
+    crls: dict[str, CrlDates] = field(default_factory=dict)
     is_missed_now: bool = field(default=False, compare=False)
 
     @property
@@ -143,6 +147,7 @@ _KEY_FIELDS = {
     "former_ca": str,
     "certified_key": str,
     "seen_key": str,
+    "crls": dict,
 }
 _CERTIFICATE_FIELDS = {**get_type_hints(Certificate), "chain": list}
 
@@ -263,6 +268,8 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
         del members["former_ca"]
     if observed.certificate or not observed.certified_key:
         del members["certified_key"], members["seen_key"]
+    if not observed.crls:
+        del members["crls"]
     del members["is_missed_now"]
     return members
 
@@ -279,7 +286,7 @@ def _parse_table(table: journal.Table) -> ObservedKeys:
 
 def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
     members = {"seen": "", "missing_after": 0, "is_reassigned": False, "former_ca": "", **stored}  # optional members
-    members = {"certified_key": "", "seen_key": "", **members}
+    members = {"certified_key": "", "seen_key": "", "crls": {}, **members}
     restored = members.pop("restored", None)
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):
@@ -288,8 +295,22 @@ def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
         check_digest(key_id)
     if members["seen"]:
         times.parse(members["seen"])
+    members["crls"] = parse_crls(members["crls"])
     certificate = _parse_certificate(members["certificate"]) if members["certificate"] else None
     return ObservedKey(**{**members, "certificate": certificate, "restored": restored})
+
+
+def parse_crls(reported: object) -> dict[str, CrlDates]:
+    """Return the dates of a member's CRLs by key identifier, or raise FormatError."""
+    if not isinstance(reported, dict) or len(reported) > _MAX_CRLS:
+        raise FormatError("the CRLs are not a small dictionary")
+    for ca_id, dates in reported.items():
+        canonical.check_fields(dates, {"this_update": str, "next_update": str}, "a CRL")
+        times.parse(dates["this_update"])
+        times.parse(dates["next_update"] or dates["this_update"])
+        if len(ca_id) > certificate_chains.MAX_IDENTIFIER_DIGITS:
+            raise FormatError("a key identifier is too long")
+    return dict(reported)
 
 
 def _parse_certificate(stored: Mapping[str, Any]) -> Certificate:

@@ -1,0 +1,96 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide what a member's ``ca_file`` or ``crl_file`` is to contain. An entry is dropped only for a reason.
+
+- While a CA has not answered, every entry stays that no other CA replaces.
+- An unexpired entry that its CA no longer reports is a *former* one. It stays while a valid certificate depends on it.
+- A root counts as its CA's only if a listed CA has the same name. Any other was removed from the list on purpose.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, trust_entries, trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.trust_entries import Entry
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import TrustRequest
+
+if TYPE_CHECKING:
+    from cryptography import x509
+
+
+@dataclass(frozen=True)
+class Content:
+    """The next content of a file.
+
+    Attributes:
+        present: The entries that the file has.
+        current: The entries that the CAs and the lists provide, or that stay because of a problem.
+        awaited: The entries that stay until a CA answers.
+        former: The entries that stay if a valid certificate depends on them.
+        problems: Why some entries are not up to date, each with its remedy.
+    """
+
+    present: Sequence[Entry]
+    current: Sequence[Entry]
+    awaited: Sequence[Entry] = ()
+    former: Sequence[Entry] = ()
+    problems: Sequence[str] = field(default_factory=list)
+
+    def list_kept(self, needed: Collection[str]) -> list[Entry]:
+        """Return the former entries of the CAs with these key identifiers."""
+        return [entry for entry in self.former if entry.ca_id in needed]
+
+    def list_entries(self, needed: Collection[str]) -> list[Entry]:
+        """Return all entries of the file. Their order does not depend on which CAs have answered."""
+        entries = [*self.current, *self.awaited, *self.list_kept(needed)]
+        if {entry.text for entry in entries} == {entry.text for entry in self.present}:
+            return list(self.present)
+        return entries
+
+
+def plan_roots(request: TrustRequest, present_roots: Sequence[x509.Certificate], has_gap: bool) -> Content:
+    """Return the content of ``ca_file``."""
+    present = [trust_entries.of_root(root) for root in present_roots]
+    current = [trust_entries.of_root(root) for root in trusted_cas.load(request["roots"])]
+    missing = trust_entries.list_missing(present, current)
+    if has_gap:
+        return Content(present, current, awaited=missing)
+    declared_names = {root.subject.rfc4514_string() for root in trusted_cas.load(request["declared_roots"])}
+    return Content(present, current, former=_select_former([root for root in missing if root.name in declared_names]))
+
+
+def plan_crls(
+    request: TrustRequest,
+    present_crls: Sequence[x509.CertificateRevocationList],
+    own_chains: Mapping[str, Sequence[x509.Certificate]],
+    replaced: Collection[str],
+    has_gap: bool,
+) -> Content:
+    """Return the content of a ``crl_file`` for all CAs. The other arguments are those of ``crl_sets.select``."""
+    selection = crl_sets.select(request, own_chains, present_crls, replaced, has_gap)
+    present = [trust_entries.of_crl(crl) for crl in present_crls]
+    current = [trust_entries.of_crl(crl) for crl in selection.crls]
+    missing = trust_entries.list_missing(present, current)
+    if has_gap or not current:
+        return Content(present, current, awaited=missing, problems=selection.problems)
+    return Content(present, current, former=_select_former(missing), problems=selection.problems)
+
+
+def plan_single_crl(
+    request: TrustRequest, present_crls: Sequence[x509.CertificateRevocationList], ca: str, has_gap: bool
+) -> Content:
+    """Return the content of a ``crl_file`` for the one CA with this certificate."""
+    present = [trust_entries.of_crl(crl) for crl in present_crls]
+    if has_gap:
+        return Content(present, current=[], awaited=present)
+    selection = crl_sets.select_for_ca(request, trusted_cas.load([ca])[0], present_crls)
+    current = [trust_entries.of_crl(crl) for crl in selection.crls]
+    return Content(present, current or present, problems=selection.problems)
+
+
+def _select_former(missing: Sequence[Entry]) -> list[Entry]:
+    return [entry for entry in missing if entry.ca_id and not entry.has_expired]

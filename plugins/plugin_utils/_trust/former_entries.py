@@ -1,0 +1,40 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide which entries a member keeps although their CAs no longer report them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import FormerEntry, TrustRequest
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.ca_dependence import CaDependence
+
+
+def list_needed(host: ManagedHost, request: TrustRequest, entries: Sequence[FormerEntry]) -> list[str]:
+    """Return the key identifiers of the entries on which a valid certificate depends.
+
+    Without a vault, only the member's own certificates are known.
+    """
+    with explain_malformed_reply("its roots and CRLs"):
+        if not isinstance(entries, list):
+            raise FormatError("they are not a list")
+        for entry in entries:
+            canonical.check_fields(entry, {"ca_id": str, "key_id": str, "is_own": bool}, "an entry")
+            if entry["key_id"]:
+                canonical.check_digest(entry["key_id"])
+    if host.vault is None:
+        return [entry["ca_id"] for entry in entries if entry["is_own"]]
+
+    dependence = CaDependence(host.vault, dict.fromkeys([*host.all_names, host.name]))
+    roots = [entry for entry in entries if entry["key_id"]]
+    needed = [root["ca_id"] for root in roots if dependence.needs_root(root["ca_id"], root["key_id"])]
+    root_ids = {*needed, *map(trusted_cas.read_identifier, trusted_cas.load(request["roots"]))}
+    crls = [entry for entry in entries if not entry["key_id"]]
+    return needed + [crl["ca_id"] for crl in crls if dependence.needs_crl(crl["ca_id"], root_ids)]

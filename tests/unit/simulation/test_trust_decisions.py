@@ -1,0 +1,165 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Each CA is decided by itself, and a member's files lose an entry only for a reason."""
+
+import datetime
+import shutil
+from pathlib import Path
+
+import pytest
+from issuers.mutual_tls_fleet import MutualTlsFleet
+from issuers.new_fleet import build_issuer
+from plays.story import openssl, run_flow
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+
+pytestmark = pytest.mark.system
+
+
+@pytest.fixture
+def fleet(tmp_path):
+    fleet = MutualTlsFleet(tmp_path)
+    del fleet.issuing["issuer"]["authority"]["offline"]
+    return fleet
+
+
+def revoke(ca, item):
+    certificate = Path(item["certificate"]).read_text()
+    run_flow("revoked_certificates", **build_issuer(ca)["authority"], certificates=[certificate])
+
+
+def report_theft(fleet, **expected):
+    stolen = shutil.copy(fleet.members[1]["certificate"], fleet.directory)
+    return stolen, fleet.run("compromise", keyops_compromised_certificate=stolen, keyops_reason="theft", **expected)
+
+
+def test_a_root_that_is_dropped_is_named_and_kept_in_a_copy(fleet, tmp_path):
+    key_options = ("-newkey", "ed25519", "-nodes", "-keyout", tmp_path / "partner.key")
+    partner = openssl("req", "-x509", *key_options, "-subj", "/CN=Partner")
+    path = Path(fleet.members[0]["ca_file"])
+    path.parent.mkdir()
+    path.write_bytes(b"\xef\xbb\xbfOur partner\r\n" + partner.replace(b"\n", b"\r\n"))
+    before = path.read_bytes()
+
+    assert "no longer has the root CN=Partner" in fleet.run("provision").screen
+
+    [copy] = (tmp_path / "web1/state/dropped").iterdir()
+    assert copy.read_bytes() == before
+    assert fleet.verify() == "OK"
+    outcome = fleet.run("provision", check_mode=True, keyops_trusted_roots=[partner.decode()], fails_with="no CRL of")
+    assert "would lose the root CN=Example root" in outcome.screen
+
+
+def test_a_revocation_arrives_although_the_root_is_down(fleet):
+    fleet.run("provision")
+    roots = fleet.read("ca_file")
+    revoke(fleet.issuing, fleet.members[1])
+    fleet.unreachable = {"safe"}
+
+    screen = fleet.run("rotate", limit="web1").screen
+
+    assert "was not brought up to date for the CA" in screen and "root.pem on safe" in screen
+    assert "certificate revoked" in fleet.verify()
+    assert fleet.verify(fleet.members[0]["certificate"]) == "OK"
+    assert fleet.read("ca_file") == roots
+    assert not fleet.run("rotate", limit="web1").changed
+
+
+@pytest.mark.full
+def test_an_incident_fails_for_a_silent_ca_whose_crl_the_member_has(fleet):
+    fleet.run("provision")
+    fleet.unreachable = {"safe"}
+
+    stolen, _outcome = report_theft(fleet, fails_with="root.pem on safe")
+
+    assert "certificate revoked" in fleet.verify(stolen)
+
+
+@pytest.mark.full
+def test_an_unrelated_ca_is_only_named_in_an_incident(fleet):
+    fleet.run("provision")
+    fleet.hosts["lab"] = {"keyops_issuer": {"authority": {"host": "lab", "key": "/ca.key", "certificate": "/ca.pem"}}}
+    fleet.unreachable = {"lab"}
+    fleet.variables["keyops_hosts"] = "all:!lab"
+
+    stolen, outcome = report_theft(fleet)
+
+    assert "the CA /ca.pem on lab" in outcome.screen
+    assert "certificate revoked" in fleet.verify(stolen)
+
+
+@pytest.mark.full
+def test_a_crl_from_the_future_replaces_none_that_works(fleet, monkeypatch):
+    fleet.run("provision")
+    before = fleet.read("crl_file")
+    later = times.now() + datetime.timedelta(minutes=90)
+    with monkeypatch.context() as patch:
+        patch.setattr(times, "now", lambda: later)
+        revoke(fleet.issuing, fleet.members[1])
+
+    fleet.run("rotate", "is not valid yet", limit="web1")
+
+    assert fleet.read("crl_file") == before
+
+
+@pytest.mark.full
+def test_a_rebuilt_root_stays_until_its_certificates_are_replaced(fleet, tmp_path):
+    for member in fleet.members:
+        member["issuer"] = build_issuer(fleet.root, "safe")
+    fleet.hosts["ca1"]["keyops_keys"] = []
+    fleet.run("provision")
+    shutil.rmtree(tmp_path / "safe")
+    (tmp_path / "safe").mkdir(mode=0o700)
+    fleet.root["lost"] = "replace"
+
+    screen = fleet.run("provision").screen
+
+    assert "keeps the root CN=Example root" in screen
+    assert fleet.verify() == "OK"
+    old = shutil.copy(fleet.members[1]["certificate"], tmp_path)
+    fleet.run(
+        "rotate", keyops_rotate_before=times.format_time(times.now() + datetime.timedelta(seconds=1)), limit="web1,web2"
+    )
+    assert fleet.verify() == "OK" != fleet.verify(old)
+    assert fleet.read("ca_file").count("BEGIN") == fleet.read("crl_file").count("BEGIN") == 1
+
+
+@pytest.mark.parametrize("variables", [{}, pytest.param({"keyops_serial": 1}, marks=pytest.mark.full)])
+def test_the_ca_of_a_member_that_is_down_renews_its_crl_and_the_status_names_it(
+    fleet, tmp_path, monkeypatch, variables
+):
+    fleet.members[0]["issuer"] = build_issuer(fleet.root, "safe")
+    del fleet.members[0]["crl_file"]
+    fleet.run("provision")
+    assert "OLD CRL" not in fleet.run("status").screen
+    [crl] = tmp_path.glob("ca1/ca-records/*/crl.pem")
+    before = crl.read_text()
+    later = times.now() + datetime.timedelta(days=15)
+    monkeypatch.setattr(times, "now", lambda: later)
+    fleet.unreachable = {"web2"}
+
+    fleet.run("rotate", "No route to host", **variables)
+
+    assert crl.read_text() != before
+    assert "OLD CRL          web2:" in fleet.run("status").screen
+    fleet.unreachable = set()
+    fleet.run("rotate")
+    assert "OLD CRL" not in fleet.run("status").screen
+
+
+def test_an_item_limits_its_file_to_one_ca(fleet):
+    member = fleet.members[0]
+    member["crl_ca"] = {"host": "ca1", "certificate": fleet.issuing["certificate"]}
+    fleet.run("provision", check_mode=True)
+    fleet.run("provision")
+    revoke(fleet.issuing, fleet.members[1])
+
+    fleet.run("rotate", limit="web1")
+
+    assert fleet.read("crl_file").count("BEGIN") == 1
+    listed = openssl("crl", "-in", member["crl_file"], "-noout", "-text").decode()
+    assert "Example issuing" in listed and "Serial Number" in listed
+    member["crl_ca"]["certificate"] = "/mistyped.pem"
+    fleet.run("provision", "crl_ca: no item with purpose ca", limit="web1")
