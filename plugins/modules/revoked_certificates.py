@@ -103,11 +103,11 @@ results:
     crl:
       description: Path of the CRL that lists it.
       type: str
-      returned: if a former key of the CA has revoked it
+      returned: if it is from a former key or name of the CA
       version_added: 1.3.0
 former_crls:
-  description: Paths of the CRLs of the CA's former keys, in PEM. Each has C(crl.der) in its directory.
-  returned: if the CA has a former key
+  description: Paths of the CRLs of the CA's former keys and names, in PEM. Each has C(crl.der) in its directory.
+  returned: if the CA has a former key or name
   type: list
   elements: str
   version_added: 1.3.0

@@ -69,7 +69,8 @@ SAFE = {
         "write": "the same key, sealed to newer groups",
     },
     "module_utils/_ca/ca_records.py": {"Records.add_revocations": OWN_NAME, "Records.mark_notes_compared": OWN_NAME},
-    "module_utils/_ca/crl.py": {"Crl.write": OWN_NAME},
+    "module_utils/_ca/crl.py": {"_sign": OWN_NAME, "_remove_files": OWN_NAME},
+    "module_utils/_ca/ca_history.py": {"store": OWN_NAME},
     "module_utils/_ca/revocation_index.py": {"update": OWN_NAME},
     "module_utils/_data/earlier_outcomes.py": {"remove": STATE, "write": STATE},
     "module_utils/_data/efs/efs_decryption.py": {

@@ -21,7 +21,12 @@ from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_paths, foreign_csrs, name_constraints
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
+    ca_paths,
+    ca_replies,
+    foreign_csrs,
+    name_constraints,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
     IssuerRefused,
@@ -94,6 +99,10 @@ class CertificateAuthority:
         except (FormatError, ValueError, UnsupportedAlgorithm) as error:
             raise OptionError("certificate: its public key is damaged or unsupported; use another CA") from error
 
+        #: The same key with its earlier subjects, once former_names.py has looked for them.
+        self.former_names: list[CertificateAuthority] = []
+        #: Identifies the subject in file names and replies.
+        self.name_id, _issuer = ca_replies.hash_names(self.chain[0].public_bytes(Encoding.DER))
         self.not_before = _find_start(self.chain)
         self.not_after = max(_find_end(path) for path in self._paths)
 
@@ -153,12 +162,20 @@ class CertificateAuthority:
         key_usage = _get_extension(self.chain[0], x509.KeyUsage)
         return key_usage is None or bool(key_usage.crl_sign)
 
+    @property
+    def name_ids(self) -> set[str]:
+        """The IDs of its current and former subjects."""
+        return {ca.name_id for ca in (self, *self.former_names)}
+
+    def encode_chain(self) -> str:
+        """Return its certificate and chain in PEM."""
+        return b"".join(certificate.public_bytes(Encoding.PEM) for certificate in self.chain).decode()
+
     def has_signed(self, certificate: x509.Certificate) -> bool:
-        """Return whether this CA issued a certificate, judging only by its issuer name and signature."""
-        ca_certificate = self.chain[0]
-        if certificate.issuer != ca_certificate.subject:
+        """Return whether this key issued a certificate under any of its names, judging by issuer and signature."""
+        if all(certificate.issuer != ca.chain[0].subject for ca in (self, *self.former_names)):
             return False
-        return certificate_signature.is_signed_by(certificate, ca_certificate.public_key())
+        return certificate_signature.is_signed_by(certificate, self.chain[0].public_key())
 
     def prepare_certificate(
         self,

@@ -10,18 +10,13 @@ import os
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates, former_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import (
     FormerCrl,
     ReportedCopy,
 )
-
-try:
-    from cryptography.hazmat.primitives.serialization import Encoding
-except ImportError as error:
-    record_missing_library(error)
 
 
 def build(params: CaOptions, ca: CertificateAuthority, warnings: list[str]) -> ReportedCopy:
@@ -41,7 +36,7 @@ def build(params: CaOptions, ca: CertificateAuthority, warnings: list[str]) -> R
         due_time = crl_dates.compute_due_time(times.parse(dates["next_update"]), params["crl_days"], is_offline)
         copy["crl_due"] = times.format_time(due_time)
     if is_offline:
-        copy["certificate"] = b"".join(certificate.public_bytes(Encoding.PEM) for certificate in ca.chain).decode()
+        copy["certificate"] = ca.encode_chain()
         crls = former_keys.read_crls(params, ca, warnings)
         copy["crls"] = [{"certificate": found.certificate, "crl": found.crl} for found in crls]
         copy["former"] = _list_former_crls(params, ca, warnings)

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import asdict, dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     StateError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
     draft_files,
     file_locks,
@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
     safe_directories,
     safe_files,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
 
 try:
     from cryptography import x509
@@ -54,6 +54,9 @@ REASONS = (
 )
 CRL_PEM = "crl.pem"
 CRL_DER = "crl.der"
+#: The directory with a subdirectory for each subject of the key, and the file there that has its chain.
+NAMES = "names"
+CA_CHAIN = "ca.pem"
 _COMPARED_NOTES = "compared-notes"
 _FIRST_FORMAT = "keyops-revoked/1"
 _FORMAT = "keyops-revoked/2"
@@ -104,6 +107,10 @@ class Records:
             safe_directories.create_with_parents(os.path.join(self.path, name), 0o755)
         with file_locks.hold(self.path, ["ca"], _LOCK_TIMEOUT, _build_lock_error):
             yield
+
+    def locate_under_name(self, name_id: str, file_name: str) -> str:
+        """Return the path of a file that belongs to one of the key's subjects."""
+        return os.path.join(self.path, NAMES, name_id, file_name)
 
     def check_writable(self) -> None:
         """Raise FileError if this process cannot write or create the CA's record directory."""
@@ -184,6 +191,19 @@ class Records:
             key_id, _dash, serial = name.removesuffix(".pem").partition("-")
             issued.append((key_id, serial))
         return issued
+
+    def iterate_issued(self, key_ids: Collection[str] | None = None) -> Iterator[x509.Certificate]:
+        """Yield the recorded certificates of all keys or of these. Raise StateError if one is damaged."""
+        for key_id, serial in self.list_issued():
+            if key_ids is not None and key_id not in key_ids:
+                continue
+            path = os.path.join(self.path, "issued", f"{key_id}-{serial}.pem")
+            try:
+                der = pem.read_contents(safe_files.read_file(path), pem.CERTIFICATE)[0]
+                certificate = x509_loading.load_certificate(der)
+            except FormatError as error:
+                raise StateError(f"{path} is damaged ({error}): restore it from a backup") from error
+            yield certificate
 
     def add_revocations(self, revocations: Iterable[Revocation]) -> None:
         """Durably record revocations. Each replaces any earlier revocation of the same certificate."""

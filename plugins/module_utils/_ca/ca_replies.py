@@ -191,6 +191,12 @@ def _build_candidate(facts: CertificateFacts) -> _Candidate:
     return _Candidate(facts, _normalize_name(subject), _normalize_name(issuer), is_current, not_after, issuer_key)
 
 
+def hash_names(certificate: bytes) -> tuple[str, str]:
+    """Return 16 digits that identify the subject of a DER certificate, and 16 for its issuer. Raise FormatError."""
+    issuer, _validity, subject = certificate_parts.read(certificate, tolerant=True).fields[2:5]
+    return canonical.hash_bytes(_normalize_name(subject))[:16], canonical.hash_bytes(_normalize_name(issuer))[:16]
+
+
 def _normalize_name(name: der.Element) -> bytes:
     """Return a distinguished name without its string types, which may differ between subject and issuer fields."""
     bodies = []

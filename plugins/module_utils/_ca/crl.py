@@ -5,6 +5,7 @@
 
 A new one is due when the revocations have changed, or a third of the current one's period has passed. A CRL is never
 replaced by one that lacks any of its entries: that would make a revoked certificate valid again.
+The CRLs of the key's former names (former_names.py) are signed with it.
 """
 
 from __future__ import annotations
@@ -12,10 +13,14 @@ from __future__ import annotations
 import datetime
 import os
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates, revocation_index
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
+    ca_settings,
+    crl_dates,
+    former_names,
+    revocation_index,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
     BACKDATING,
     CertificateAuthority,
@@ -104,33 +109,28 @@ class Crl:
         return not is_fresh or self._current.issuer != self._ca.chain[0].subject
 
     def write(self, revocations: Mapping[str, Revocation], key: Any, imported_number: int) -> None:
-        """Sign a new CRL with a number above the current and the imported one, and replace its PEM and DER files."""
+        """Sign new CRLs with a number above the current and the imported one, and replace their PEM and DER files."""
         now = times.now()
-        next_update = now + datetime.timedelta(days=self._days)
-        listed = []
-        for revocation in revocations.values():
-            # A wrong clock, then or now, can date a revocation after the end of this CRL.
-            is_too_late = times.parse(revocation.revoked_at) >= next_update
-            listed.append(replace(revocation, revoked_at=times.format_time(now)) if is_too_late else revocation)
-        entries = [_build_entry(revocation) for revocation in listed]
-        builder = x509.CertificateRevocationListBuilder(self._ca.chain[0].subject, revoked_certificates=entries)
-
-        # Backdated for slow clocks, but no entry may be later than its CRL (RFC 5280 section 5.1.2.4).
-        this_update = now - BACKDATING
-        for revocation in listed:
-            this_update = max(this_update, times.parse(revocation.revoked_at))
-        builder = builder.last_update(this_update).next_update(next_update)
-        builder = builder.add_extension(self._ca.build_key_identifier(), critical=False)
-
         # The time keeps the numbers increasing even if the last CRL was lost.
         number = max(int(now.timestamp()), read_number(self._current) + 1, imported_number + 1)
+
+        # Backdated for slow clocks, and no entry may be later than its CRL (RFC 5280 section 5.1.2.4).
+        this_update = now - BACKDATING
+        entries = [_build_entry(revocation, this_update) for revocation in revocations.values()]
+        builder = x509.CertificateRevocationListBuilder(revoked_certificates=entries)
+        builder = builder.last_update(this_update).next_update(now + datetime.timedelta(days=self._days))
         builder = builder.add_extension(x509.CRLNumber(number), critical=False)
 
-        signed = certificate_signing.sign(builder, key)
-        pem_file = safe_files.NewFile(self.path, signed.public_bytes(Encoding.PEM), 0o644)
-        der_file = safe_files.NewFile(self._der_path, signed.public_bytes(Encoding.DER), 0o644)
-        safe_files.replace_all([pem_file, der_file])
-        self._current = signed
+        # The CRL of the current name is the last, so that it is still due after a killed run.
+        former_names.remember(self._ca, self._records)
+        for former in self._ca.former_names:
+            directory = os.path.dirname(self._records.locate_under_name(former.name_id, CRL_PEM))
+            if former.may_sign_crls and former_names.is_needed(former, self._records):
+                former_names.remember(former, self._records)
+                _sign(builder, former, key, directory)
+            else:
+                _remove_files(directory)
+        self._current = _sign(builder, self._ca, key, self._records.path)
         self._entries = {serial: revocation.reason for serial, revocation in revocations.items()}
         # This run has read all revocations anyway, so it also does the cleanup that takes longer with the history.
         self._records.remove_abandoned_files()
@@ -158,10 +158,30 @@ def read_reason(entry: x509.RevokedCertificate) -> str:
     return ""
 
 
-def _build_entry(revocation: Revocation) -> x509.RevokedCertificate:
+def _sign(
+    builder: x509.CertificateRevocationListBuilder, ca: CertificateAuthority, key: Any, directory: str
+) -> x509.CertificateRevocationList:
+    """Sign a CRL under one name of the CA, and replace its files in a directory."""
+    builder = builder.issuer_name(ca.chain[0].subject).add_extension(ca.build_key_identifier(), critical=False)
+    signed: x509.CertificateRevocationList = certificate_signing.sign(builder, key)
+    pem_file = safe_files.NewFile(os.path.join(directory, CRL_PEM), signed.public_bytes(Encoding.PEM), 0o644)
+    der_file = safe_files.NewFile(os.path.join(directory, CRL_DER), signed.public_bytes(Encoding.DER), 0o644)
+    safe_files.replace_all([pem_file, der_file])
+    return signed
+
+
+def _remove_files(directory: str) -> None:
+    """Remove the CRL of a former name, if it has one."""
+    for name in (CRL_PEM, CRL_DER):
+        path = os.path.join(directory, name)
+        if os.path.lexists(path):
+            safe_files.remove(path)
+
+
+def _build_entry(revocation: Revocation, this_update: datetime.datetime) -> x509.RevokedCertificate:
     """Build the CRL entry for a revoked certificate, with its serial number, revocation date and reason."""
     builder = x509.RevokedCertificateBuilder().serial_number(int(revocation.serial, 16))
-    builder = builder.revocation_date(times.parse(revocation.revoked_at))
+    builder = builder.revocation_date(min(times.parse(revocation.revoked_at), this_update))
     if revocation.reason:
         builder = builder.add_extension(x509.CRLReason(x509.ReasonFlags(revocation.reason)), critical=False)
     return builder.build()

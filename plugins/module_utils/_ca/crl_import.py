@@ -48,15 +48,15 @@ class EarlierCrls:
     warnings: list[str] = field(default_factory=list)
 
 
-def read(ca: CertificateAuthority, directory: str, formers: Sequence[CertificateAuthority]) -> EarlierCrls:
+def read(ca: CertificateAuthority, directory: str, others: Sequence[CertificateAuthority]) -> EarlierCrls:
     """Read the CA's CRLs in a directory. One that names the CA as its issuer and is unusable causes a warning.
 
-    The CRLs of the CA's former keys have the same issuer name, and are ignored.
+    The CRLs of the CA's other keys have the same issuer name, and are ignored.
     """
     earlier = EarlierCrls()
     for path, encoded in crl_search.find_crls(directory, earlier.warnings):
         problem = _add_crl(earlier, ca, path, encoded)
-        if problem and not any(_has_signed(former, encoded) for former in formers):
+        if problem and not any(_has_signed(other, encoded) for other in others):
             earlier.warnings.append(escape_controls(f"The CRL {path} names this CA as its issuer, but {problem}"))
     return earlier
 

@@ -3,7 +3,7 @@
 
 """Bring a CA's CRL up to date without undoing a revocation. Every CRL is signed through this file.
 
-1. The records must have every entry of the current CRL.
+1. The records take over the revocations of the CA's other keys, and must have every entry of the current CRL.
 2. The vault's notes are requested only if a CRL is due, or they have changed since the last comparison.
 3. Earlier CRLs are imported before the first CRL, and whenever the records lack a noted revocation.
 4. If they still lack one, the CRL is withheld. New revocations are recorded nevertheless, so that lost ones can be
@@ -17,7 +17,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_import, former_keys, noted_revocations
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
+    crl_import,
+    noted_revocations,
+    shared_revocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records, Revocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
@@ -61,11 +65,13 @@ class CrlUpdate:
         refusal: Why the due CRL is withheld, or None.
     """
 
-    def __init__(self, ca: CertificateAuthority, records: Records, params: CaOptions) -> None:
-        """Read the CRL and all revocations. Raise StateError if one is damaged."""
+    def __init__(
+        self, ca: CertificateAuthority, records: Records, params: CaOptions, others: Sequence[CertificateAuthority]
+    ) -> None:
+        """Read the CRL and all revocations. Raise StateError if one is damaged. ``others`` has the CA's other keys."""
         self._ca = ca
         self._records = records
-        self._params = params
+        self._others = others
         self._ca_directory = os.path.realpath(os.path.dirname(params["certificate"]))
         self.crl = Crl(ca, records, params["crl_days"], params.get("offline", False))
         self.revocations = records.read_revocations()
@@ -76,6 +82,8 @@ class CrlUpdate:
         self._imported_number = 0
         self._new_notes_digest = ""
         self._unrecorded: list[x509.Certificate] = []
+        sources = shared_revocations.list_sources(ca, records, others, self.warnings)
+        self.add(shared_revocations.find_missing(records, sources, self.warnings, self.revocations))
 
     def add(self, revocations: Iterable[Revocation]) -> int:
         """Merge revocations with the known ones, and return how many of them change something."""
@@ -128,8 +136,7 @@ class CrlUpdate:
 
     def _import_earlier_crls(self, noted: Iterable[x509.Certificate], check_mode: bool) -> None:
         """Add the entries of the CA's earlier CRLs, with the key IDs of the recorded and the noted certificates."""
-        formers = [former.ca for former in former_keys.find(self._params, self._ca, [])]
-        earlier = crl_import.read(self._ca, self._ca_directory, formers)
+        earlier = crl_import.read(self._ca, self._ca_directory, self._others)
         self._imported_number = earlier.number
         self.warnings += earlier.warnings
         if not earlier.revocations:

@@ -3,32 +3,32 @@
 
 """Find the keys that a CA had before its current one, and read the CRLs of all its keys. No private key is read.
 
-A rotation keeps the old key and its certificate under their names with a key ID suffix. Each key has its own records.
+A rotation keeps the old key and its certificate under their names with a key ID suffix, or else notes where they
+are (ca_history.py). Each key has its own records.
 """
 
 from __future__ import annotations
 
+import datetime
 import os
 import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_history, crl_dates, former_names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
     CertificateAuthority,
     get_utc_time,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import CRL_PEM, Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
     KeyopsError,
     StateError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.key_id_placeholder import PLACEHOLDER
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 
@@ -78,22 +78,32 @@ class FormerKey:
 
 @dataclass(frozen=True)
 class KeyCrl:
-    """The CRL of one key of a CA, and that key's certificate with its chain, both in PEM. Nothing is verified."""
+    """The CRL of one key and name of a CA, and that certificate with its chain, both in PEM. Nothing is verified."""
 
-    key_id: str
     certificate: str
     crl: str
-    is_former: bool
 
 
 def find(params: CaOptions, current: CertificateAuthority, warnings: list[str]) -> list[FormerKey]:
-    """Return the CA's former keys whose certificates are in the directory of its own, and add to ``warnings``."""
+    """Return the CA's former keys with their former names, and add to ``warnings``."""
+    found = _search_directory(params, current, warnings)
+    try:
+        _add_noted(found, params, current, warnings)
+    except KeyopsError as error:
+        warnings.append(f"The former keys of a CA were not all searched for: {error}")
+    for former in found.values():
+        former_names.attach(former.ca, params, warnings)
+    return list(found.values())
+
+
+def _search_directory(params: CaOptions, current: CertificateAuthority, warnings: list[str]) -> dict[str, FormerKey]:
+    """Return by short key ID the former keys whose certificates are in the directory of the CA's own."""
     directory, own_name = os.path.split(os.path.abspath(params["certificate"]))
     try:
         names = sorted(os.listdir(directory))
     except OSError as error:
         warnings.append(f"{directory} was not searched for former keys of the CA: {error.strerror}")
-        return []
+        return {}
 
     found: dict[str, FormerKey] = {}
     for match in filter(None, map(_KEPT_NAME.fullmatch, names)):
@@ -105,51 +115,98 @@ def find(params: CaOptions, current: CertificateAuthority, warnings: list[str]) 
         # The issuer may name a copy of the item's certificate, such as its fullchain, which a rotation does not keep.
         if base_name != own_name and (not os.path.exists(key) or os.path.realpath(key) == os.path.realpath(path)):
             continue
-        try:
-            ca = CertificateAuthority(safe_files.read_file(path, follow_links=True))
-        except KeyopsError as error:
-            if base_name == own_name:  # any other file may be the key's CSR
-                warnings.append(f"A former key of a CA cannot revoke until you restore {path}: {error}")
-            continue
-        if ca.key_id.startswith(short_id):
-            found[short_id] = FormerKey(key, path, ca, Records(params["records"], params["certificate"], ca.key_id))
-    return list(found.values())
+        former = _load(params, key, path, warnings if base_name == own_name else [])  # any other may be the key's CSR
+        if former and former.ca.key_id.startswith(short_id):
+            found[short_id] = former
+    return found
+
+
+def _add_noted(
+    found: dict[str, FormerKey], params: CaOptions, current: CertificateAuthority, warnings: list[str]
+) -> None:
+    """Add the former keys that rotations have noted. A note is this CA's if it has its file name or one of its keys."""
+    notes = ca_history.list_kept_keys(params["certificate"], warnings)
+    own_name = os.path.basename(params["certificate"])
+    key_ids = [current.key_id, *(former.ca.key_id for former in found.values())]
+    for successor in key_ids:  # also visits those that it appends
+        for note in notes:
+            if note.key_id in key_ids or (note.successor != successor and note.item_certificate != own_name):
+                continue
+            key_ids.append(note.key_id)
+            if not os.path.lexists(note.certificate):  # the operator has removed it
+                continue
+            key = KeyLocation.parse(params["key"]).locate_predecessor(note.key_id, note.rotation_dir)
+            former = _load(params, key, note.certificate, warnings)
+            if former and former.ca.key_id == note.key_id:
+                found[note.key_id[:16]] = former
+
+
+def _load(params: CaOptions, key: str, path: str, warnings: list[str]) -> FormerKey | None:
+    """Return the former key with the certificate at a path, or add to ``warnings``."""
+    try:
+        ca = CertificateAuthority(safe_files.read_file(path, follow_links=True))
+    except KeyopsError as error:
+        warnings.append(f"A former key of a CA cannot revoke until you restore {path}: {error}")
+        return None
+    return FormerKey(key, path, ca, Records(params["records"], params["certificate"], ca.key_id))
 
 
 def read_crls(params: CaOptions, current: CertificateAuthority, warnings: list[str]) -> list[KeyCrl]:
-    """Return the CRL of the CA's current key, if it has one, and the unexpired CRLs of its former keys.
+    """Return the CRLs of the CA's keys and names. An expired one of a former key is left out unless that is needed.
 
     Raises:
         FileError, StateError: A CRL is unreadable or damaged.
     """
-    cas = [current, *(former.ca for former in find(params, current, warnings) if not former.has_expired)]
-    crls = []
-    for ca in cas:
-        path = os.path.join(Records(params["records"], params["certificate"], ca.key_id).path, CRL_PEM)
-        file = safe_files.read_existing(path, _MAX_CRL_SIZE)
-        if file is None:
+    records = Records(params["records"], params["certificate"], current.key_id)
+    crls = [found for found, _next_update in _read_key_crls(current, records)]
+    for former in find(params, current, warnings):
+        if former.has_expired:
             continue
-        try:
-            crl = x509.load_pem_x509_crl(file.content)
-        except ValueError as error:
-            raise StateError(f"{path} is damaged: remove it and run again") from error
-        if ca is current or times.now() < get_utc_time(crl, "next_update"):
-            chain = b"".join(certificate.public_bytes(Encoding.PEM) for certificate in ca.chain)
-            crls.append(KeyCrl(ca.key_id, chain.decode(), crl.public_bytes(Encoding.PEM).decode(), ca is not current))
+        for found, next_update in _read_key_crls(former.ca, former.records):
+            if times.now() < next_update or _may_be_needed(former, warnings):
+                crls.append(found)
     return crls
+
+
+def _may_be_needed(former: FormerKey, warnings: list[str]) -> bool:
+    try:
+        return former.is_needed()
+    except KeyopsError as error:
+        warnings.append(f"A former key of a CA counts as needed: {error}")
+        return True
+
+
+def _read_key_crls(ca: CertificateAuthority, records: Records) -> Iterator[tuple[KeyCrl, datetime.datetime]]:
+    """Yield the CRL of each name of a key that has one, with its nextUpdate.
+
+    The current name is the last, because releases up to 1.3.0 use only the last CRL of each key in a stored copy.
+    """
+    latest = _read_crl(os.path.join(records.path, CRL_PEM))
+    for named in (*ca.former_names, ca):
+        crl = None
+        # Until the key signs again, its latest CRL still has the name that was replaced.
+        if latest is not None and latest.issuer == named.chain[0].subject:
+            crl = latest
+        elif named is not ca:
+            crl = _read_crl(records.locate_under_name(named.name_id, CRL_PEM))
+        if crl is not None:
+            yield (
+                KeyCrl(named.encode_chain(), crl.public_bytes(Encoding.PEM).decode()),
+                get_utc_time(crl, "next_update"),
+            )
+
+
+def _read_crl(path: str) -> x509.CertificateRevocationList | None:
+    file = safe_files.read_existing(path, _MAX_CRL_SIZE)
+    try:
+        return x509.load_pem_x509_crl(file.content) if file else None
+    except ValueError as error:
+        raise StateError(f"{path} is damaged: remove it and run again") from error
 
 
 def iterate_unexpired(records: Records, key_ids: Collection[str] | None = None) -> Iterator[x509.Certificate]:
     """Yield the unexpired recorded certificates of all keys or of these. Raise StateError if one is damaged."""
-    for key_id, serial in records.list_issued():
-        if key_ids is not None and key_id not in key_ids:
-            continue
-        path = os.path.join(records.path, "issued", f"{key_id}-{serial}.pem")
-        try:
-            der = pem.read_contents(safe_files.read_file(path), pem.CERTIFICATE)[0]
-            certificate = x509_loading.load_certificate(der)
-        except FormatError as error:
-            raise StateError(f"{path} is damaged ({error}): restore it from a backup") from error
+    for certificate in records.iterate_issued(key_ids):
         if times.now() <= get_utc_time(certificate, "not_valid_after"):
             yield certificate
 

@@ -6,20 +6,32 @@
 1. Before anything is written, the vault's bans are requested if a former key has work. A banned key signs nothing.
 2. A stolen key's recorded certificates are revoked under all keys of the CA.
 3. A former key that cannot renew its CRL only causes a warning, so that it never stops the current one.
+4. After a revocation, each key that can sign lists it (_ca/shared_revocations.py), even if its own key cannot.
 
 A key signs its CRL until it is removed or its own certificate expires: it may have issued more than it has recorded.
 """
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_copy, crl_dates, former_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
+    crl_dates,
+    former_keys,
+    former_names,
+    shared_revocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import (
+    CRL_PEM,
+    KEY_COMPROMISE,
+    Records,
+    Revocation,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update import has_new_notes
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.former_keys import FormerKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -29,8 +41,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongPin,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
@@ -46,39 +57,44 @@ except ImportError as error:
 
 _Task = HostTask[protocol.Options]
 _Outcome = FlowResult[str, RevocationRow]
+#: Does a task's work with the key in its option ``key``, given that key's certificate and those of the CA's other keys.
+_Run = Callable[[_Task, CertificateAuthority, Sequence[CertificateAuthority]], _Outcome]
 
 
-def run_with_each_key(task: _Task, certificates: Sequence[bytes], run: Callable[[_Task], _Outcome]) -> _Outcome:
+def run_with_each_key(task: _Task, ca: CertificateAuthority, certificates: Sequence[bytes], run: _Run) -> _Outcome:
     """Call ``run`` for the CA's current key and its former ones, and merge the outcomes. ``certificates`` has DER."""
-    ca = CertificateAuthority(safe_files.read_file(task.params["certificate"], follow_links=True))
     warnings: list[str] = []
     formers = former_keys.find(task.params, ca, warnings)
     if not formers:
-        outcome = run(task)
+        outcome = run(task, ca, [])
         return replace(outcome, warnings=[*outcome.warnings, *warnings])
 
     usable = [former for former in formers if not former.has_expired]
     cas = [ca, *(former.ca for former in usable)]
     offered = [*certificates, *_list_related(task.params, cas, certificates, warnings)]  # 2
-    busy = [former for former in usable if _has_work(task, former, offered)]
+    busy = [former for former in usable if _has_work(task, former, cas, offered)]
+    revokes = any(_has_signed(signer, der) for signer in cas for der in offered)
     notes = task.read_relay(protocol.REVOKE)
-    if busy and notes is not None and "banned" not in notes:  # 1
+    if (busy or revokes) and notes is not None and "banned" not in notes:  # 1
         key_ids = " ".join(former.ca.key_id for former in formers)
         return FlowResult(False, [], relay=f"{BANS_NEEDED} {key_ids}")
     banned = notes.get("banned", []) if notes else []
 
     params = task.params.copy()
     params["certificates"] = [pem.write("CERTIFICATE", der).decode() for der in offered]
-    merger = _Merger(replace(task, params=params), offered, run)
+    merger = _Merger(replace(task, params=params), offered, run, [ca, *(former.ca for former in formers)])
     for former in formers:
         if former.ca.key_id in banned:
-            merger.skip(former, "is banned")
+            merger.record_without_key(former, "is banned")
         else:
             merger.add(former, former in busy)
-    outcome = merger.finish(len(certificates), warnings)
-    if outcome.changed and "ca_copy" in outcome.extra:  # it was built before the former keys signed
-        return replace(outcome, extra={**outcome.extra, "ca_copy": ca_copy.build(task.params, ca, [])})
-    return outcome
+
+    if revokes:  # 4
+        merger.share(params["key"], ca)
+        for former in usable:
+            if former.ca.key_id not in banned and not former.is_file_missing:
+                merger.share(former.key, former.ca)
+    return merger.finish(len(certificates), [former for former in usable if former.ca.key_id not in banned], warnings)
 
 
 def _has_signed(ca: CertificateAuthority, der: bytes) -> bool:
@@ -107,7 +123,9 @@ def _list_related(
     return [der for der in related if der not in certificates]
 
 
-def _has_work(task: _Task, former: FormerKey, certificates: Sequence[bytes]) -> bool:
+def _has_work(
+    task: _Task, former: FormerKey, cas: Sequence[CertificateAuthority], certificates: Sequence[bytes]
+) -> bool:
     """Return whether a former key must revoke one of the certificates or, without any, examine its CRL."""
     if certificates:
         return any(_has_signed(former.ca, der) for der in certificates)
@@ -115,6 +133,8 @@ def _has_work(task: _Task, former: FormerKey, certificates: Sequence[bytes]) -> 
         if former.is_file_missing and not former.is_needed():
             return False
         if former.has_due_crl(task.params):
+            return True
+        if not former.is_file_missing and shared_revocations.is_behind(task.params, former.ca, cas):
             return True
         return has_new_notes(former.records, task.read_relay(protocol.REVOKE))
     except KeyopsError:  # the attempt reports it
@@ -124,8 +144,12 @@ def _has_work(task: _Task, former: FormerKey, certificates: Sequence[bytes]) -> 
 class _Merger:
     """The outcome for the current key, to which those for the former keys are added."""
 
-    def __init__(self, task: _Task, certificates: Sequence[bytes], run: Callable[[_Task], _Outcome]) -> None:
-        current = run(task)
+    def __init__(
+        self, task: _Task, certificates: Sequence[bytes], run: _Run, cas: Sequence[CertificateAuthority]
+    ) -> None:
+        """Use the current key, which is the first of ``cas``."""
+        current = run(task, cas[0], cas[1:])
+        self._cas = cas
         self._task = task
         self._certificates = certificates
         self._run = run
@@ -133,13 +157,13 @@ class _Merger:
         self._rows = list(current.results)
         self._error_class = current.relay
         self._warnings = list(current.warnings)
-        self._extra: dict[str, Any] = {**current.extra, "former_crls": [], "former_dates": []}
+        self._extra: dict[str, Any] = {"former_crls": [], **current.extra, "former_dates": []}
         self._note_renewal(current)
 
     def add(self, former: FormerKey, has_work: bool) -> None:
-        """Use a former key if it has work, and report its CRL and whether it can be removed."""
+        """Use a former key if it has work, and report whether it can be removed."""
         if self._error_class == WrongPin.__name__:  # further attempts could lock the token
-            self.skip(former, "was not tried with a wrong PIN")
+            self._skip(former, "was not tried with a wrong PIN")
             return
         try:
             self._use(former, has_work)
@@ -148,19 +172,61 @@ class _Merger:
                 self._error_class = WrongPin.__name__
             self._warnings.append(f"{_describe(former)} cannot renew its CRL: {error}")
 
-        dates = crl_dates.describe(former.ca, former.records)
-        if dates["next_update"] and not former.has_expired:
-            self._extra["former_crls"].append(f"{former.records.path}/{CRL_PEM}")
-            self._extra["former_dates"].append(dates)
+    def record_without_key(self, former: FormerKey, cause: str) -> None:
+        """Record the revocations of a former key that cannot sign, so that the CA's other keys list them."""
+        self._skip(former, cause)
+        try:
+            # New records would suggest that none of its certificates is left.
+            if former.has_expired or not former.records.is_in_use():
+                return
+            own = [der for der in self._certificates if _has_signed(former.ca, der)]
+            if own and _record(self._task, former.records, own):
+                self._changed = True
+        except KeyopsError as error:
+            self._warnings.append(f"A revocation of {_describe(former)} was not recorded: {error}")
 
-    def skip(self, former: FormerKey, cause: str) -> None:
+    def share(self, key: str, ca: CertificateAuthority) -> None:
+        """Have a key sign a new CRL if it lacks a revocation of the CA's other keys."""
+        if self._error_class == WrongPin.__name__:
+            return
+        params = self._task.params.copy()
+        params.update({"key": key, "certificates": [], "create_crl": False})
+        try:
+            if not shared_revocations.is_behind(params, ca, self._cas):
+                return
+            outcome = self._run_with(params, ca)
+        except KeyopsError as error:
+            if isinstance(error, WrongPin):
+                self._error_class = WrongPin.__name__
+            if key == self._task.params["key"] or not isinstance(error, KeyNotFound):  # a former key may be removed
+                self._warnings.append(
+                    f"The CRL of the CA's key {_masking.quote_location(key)} lacks a revocation of its other keys, so "
+                    f"GnuTLS may accept that certificate: {error}"
+                )
+            return
+        self._changed = self._changed or outcome.changed
+        self._warnings += outcome.warnings
+        if key == self._task.params["key"] and "next_update" in self._extra:
+            self._extra["next_update"] = outcome.extra["next_update"]
+
+    def _run_with(self, params: protocol.Options, ca: CertificateAuthority) -> _Outcome:
+        others = [other for other in self._cas if other is not ca]
+        return self._run(replace(self._task, params=params), ca, others)
+
+    def _skip(self, former: FormerKey, cause: str) -> None:
         """State in the rows of a former key's certificates why it does not revoke them."""
         for row, der in zip(self._rows, self._certificates):
             if _has_signed(former.ca, der):
                 row["problem"] = f"{_describe(former)} {cause}"
 
-    def finish(self, count: int, warnings: list[str]) -> _Outcome:
-        """Return the outcome, with the rows of the ``count`` certificates that the caller has named."""
+    def finish(self, count: int, usable: Sequence[FormerKey], warnings: list[str]) -> _Outcome:
+        """Return the outcome, with the ``count`` rows that the caller has asked for, and these former keys' CRLs."""
+        for former in usable:
+            dates = crl_dates.describe(former.ca, former.records)
+            if dates["next_update"]:
+                self._extra["former_crls"].append(f"{former.records.path}/{CRL_PEM}")
+                self._extra["former_crls"] += former_names.list_crls(former.ca, former.records)
+                self._extra["former_dates"].append(dates)
         for row in self._rows[count:]:
             if row["state"] != "revoked":
                 self._warnings.append(f"Another certificate of a stolen key is not revoked: {row['problem']}")
@@ -170,10 +236,10 @@ class _Merger:
 
     def _use(self, former: FormerKey, has_work: bool) -> None:
         params = self._task.params.copy()
-        params.update({"key": former.key, "certificate": former.certificate, "create_crl": False, "days": None})
+        params.update({"key": former.key, "create_crl": False})
         try:
             if has_work:
-                self._merge(former, self._run(replace(self._task, params=params)))
+                self._merge(former, self._run_with(params, former.ca))
             if not self._certificates and not former.is_file_missing and not former.is_needed():
                 self._announce_removal(former, params)
         except KeyNotFound:
@@ -200,20 +266,38 @@ class _Merger:
 
     def _merge(self, former: FormerKey, outcome: _Outcome) -> None:
         if outcome.relay == KeyNotFound.__name__ and not self._task.params.get("offline"):
-            self.skip(former, "is missing")
+            self.record_without_key(former, "is missing")
             return
         self._changed = self._changed or outcome.changed
         self._note_renewal(outcome)
         self._warnings += outcome.warnings
         for index, row in enumerate(outcome.results):
             if row["state"] == "revoked":
-                self._rows[index] = {**row, "crl": str(outcome.extra["crl"])}
+                self._rows[index] = {**row, "crl": row.get("crl") or str(outcome.extra["crl"])}
             elif row["state"] == "failed":
                 self._rows[index] = {**row, "problem": f"{_describe(former)}: {row['problem']}"}
                 self._error_class = outcome.relay
         for name in ("serials", "started_records"):
             if outcome.extra.get(name):
                 self._extra[name] = self._extra.get(name, []) + outcome.extra[name]
+
+
+def _record(task: _Task, records: Records, certificates: Sequence[bytes]) -> bool:
+    """Record the revocation of DER certificates, except in check mode, and return whether that changes anything."""
+    now = times.format_time(times.now())
+    with contextlib.nullcontext() if task.check_mode else records.locked():
+        known = records.read_revocations()
+        changed = []
+        for der in certificates:
+            serial = x509_loading.load_certificate(der).serial_number
+            revocation = Revocation(f"{serial:x}", identity.key_id_of_certificate(der), task.params["reason"], now)
+            previous = known.get(revocation.serial)
+            merged = previous.merge(revocation) if previous else revocation
+            if serial > 0 and merged != previous:  # a CRL can list no other serial number
+                changed.append(merged)
+        if not task.check_mode:
+            records.add_revocations(changed)
+    return bool(changed)
 
 
 def _describe(former: FormerKey) -> str:

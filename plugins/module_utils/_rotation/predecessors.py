@@ -9,10 +9,12 @@ shared HSM, the controller looks for another host's rotation (plugin_utils/_rota
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_history
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
@@ -20,7 +22,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rot
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.replaced_keys import Replacement
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    KeyLocation,
+    build_predecessor_name,
+)
 
 HOW_TO_REMOVE = (
     "To remove it, use private_key with state: absent, which refuses if it is the only copy of a decryption key"
@@ -50,6 +55,8 @@ def build_rows(
             warnings.append(
                 f"{old.location}: this host has no record that a rotation replaced it, so it is kept. {HOW_TO_REMOVE}"
             )
+        if is_ca:
+            warnings += _warn_of_hidden_ca_key(rotation.item, old.facts.key_id)
         row = PredecessorRow(
             key=old.location,
             key_id=old.facts.key_id,
@@ -64,6 +71,21 @@ def build_rows(
         )
         rows.append(row)
     return rows
+
+
+def _warn_of_hidden_ca_key(item: KeyItem, key_id: str) -> list[str]:
+    """Warn of a CA's former key in ``rotation_dir`` that lacks the note through which the CA finds it."""
+    path = item["certificate"]
+    if not (path and item["rotation_dir"]) or ca_history.has_kept_key(path, key_id):
+        return []
+    if not os.path.lexists(build_predecessor_name(rotation_files.build_base_path(item, "certificate"), key_id)):
+        return []
+    expected = KeyLocation.of_item(item).locate_predecessor(key_id)
+    return [
+        f"A CA's former key neither revokes nor signs its CRL, because the CA does not know of it. Move its files out "
+        f"of {item['rotation_dir']}, so that the key is {expected} and its certificate "
+        f"{build_predecessor_name(path, key_id)}"
+    ]
 
 
 def inspect_removal(old: StoredKey, item: KeyItem, state_dir: str) -> key_removal.Removal:

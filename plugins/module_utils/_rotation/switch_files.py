@@ -11,16 +11,19 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_history
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
     FileOption,
     RotationPaths,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
+    KeyLocation,
     build_predecessor_name,
     build_successor_name,
 )
@@ -106,6 +109,28 @@ def preserve_public_files(item: RotationPaths, old_key_id: str) -> None:
         path = resolve_public_path(item, option)
         if os.path.lexists(path):
             rotation_files.create_hard_link(path, locate_kept_file(item, option, path, old_key_id))
+
+
+def note_former_ca_key(item: KeyItem, switch: rotation_files.PendingSwitch) -> None:
+    """Record where a CA's old key is kept, unless it is a file that stays in its directory, where the CA looks."""
+    path = item["certificate"]
+    location = KeyLocation.of_item(item)
+    if not path or (location.file and not item["rotation_dir"]):
+        return
+    file = certificate_files.read(path, item["passphrase"])
+    # Basic constraints prove nothing: openssl marks a server's self-signed certificate as a CA's by default.
+    key_usage = file.certificates[0].key_usage if file and file.certificates else None
+    if item["usage"] != "certificate_signing" and "keyCertSign" not in (key_usage or ()):
+        return
+    option: FileOption = "key" if key_bundles.is_requested(item) else "certificate"
+    kept = ca_history.KeptKey(
+        key_id=switch.old_key_id,
+        successor=switch.key_id,
+        item_certificate=os.path.basename(path),
+        certificate=build_predecessor_name(rotation_files.build_base_path(item, option), switch.old_key_id),
+        rotation_dir=item["rotation_dir"] or "",
+    )
+    ca_history.note_kept_key(path, kept)
 
 
 def activate_public_files(item: RotationPaths, old_key_id: str) -> None:

@@ -76,6 +76,7 @@ class _Installation:
     old_file: safe_files.ExistingFile | None
     state_files: list[safe_files.NewFile]
     backup_path: str
+    former_ca_name: safe_files.NewFile | None
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -494,7 +495,13 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
     backup_path = backups[0].path if backups else ""
     note = installed_certificates.InstallationNote(new["asked"], item["issuer_id"] or "", backup_path)
     note_file = installed_certificates.build_note_file(state_dir, new_ders[0], note)
-    return _Installation(new_ders[0], new_file, existing, [*backups, note_file], backup_path)
+    former_ca_name = None
+    if old and chain[0].is_authority and not path.endswith(SUCCESSOR_SUFFIX):
+        # Not at the top: few certificates are a CA's.
+        from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_history
+
+        former_ca_name = ca_history.plan_former_name(path, old.certificates, chain[0])
+    return _Installation(new_ders[0], new_file, existing, [*backups, note_file], backup_path, former_ca_name)
 
 
 def _require_no_clock_conflict(path: str, new: CertificateFacts, installed: CertificateFacts) -> None:
@@ -519,6 +526,9 @@ def _write_files(installations: Sequence[_Installation]) -> None:
     state_files = []
     for installation in installations:
         state_files.extend(installation.state_files)
+        if installation.former_ca_name:
+            safe_directories.create_with_parents(os.path.dirname(installation.former_ca_name.path), 0o755)
+            safe_files.replace(installation.former_ca_name)
     installed_certificates.store(state_files)
 
     new_files = [installation.new_file for installation in installations]

@@ -17,13 +17,17 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
     ca_copy,
+    ca_replies,
     ca_settings,
     crl_dates,
+    former_names,
     noted_revocations,
     revocation_index,
+    shared_revocations,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import (
@@ -55,7 +59,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import NOTES_NEEDED
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import (
+    BANS_NEEDED,
+    NOTES_NEEDED,
+)
 
 try:
     from cryptography import x509
@@ -70,27 +77,41 @@ class _CrlWithheld(Exception):
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
     """Revoke those of the given certificates that this CA issued, and update its CRL."""
+    certificates = read_certificates(task.params["certificates"]) if task.step != protocol.COPY.name else []
+    ca = CertificateAuthority(safe_files.read_file(task.params["certificate"], follow_links=True))
+    warnings: list[str] = []
+    former_names.attach(ca, task.params, warnings)
     if task.step == protocol.COPY.name:
-        return _copy_ca(task.params)
+        copy = ca_copy.build(task.params, ca, warnings)
+        return FlowResult(False, [], relay="", warnings=warnings, extra={"ca_copy": copy})
+
     try:
-        certificates = read_certificates(task.params["certificates"])
-        return former_ca_keys.run_with_each_key(task, certificates, _process_certificates)
+        outcome = former_ca_keys.run_with_each_key(task, ca, certificates, _process_certificates)
     except NotesNeeded:
         return FlowResult(False, [], relay=NOTES_NEEDED)
+    if outcome.relay and outcome.relay.startswith(BANS_NEEDED):
+        return outcome
+
+    extra = dict(outcome.extra)
+    days = task.params.get("days")
+    if days is not None:
+        warnings += ca.list_expiry_warnings(days, times.now())
+        extra["ca_lineage"] = ca.list_key_identifiers()
+        extra["ca_subject"] = {"name_id": ca.name_id, "is_root": ca.chain[0].subject == ca.chain[0].issuer}
+    if days is not None or outcome.changed:
+        extra["ca_dates"] = crl_dates.describe(
+            ca, Records(task.params["records"], task.params["certificate"], ca.key_id)
+        )
+    if days is not None or task.params.get("offline"):
+        extra["ca_copy"] = ca_copy.build(task.params, ca, warnings)
+    return replace(outcome, warnings=list(dict.fromkeys([*outcome.warnings, *warnings])), extra=extra)
 
 
-def _copy_ca(params: protocol.Options) -> FlowResult[str, RevocationRow]:
-    """Report the CA's certificate and CRLs, which needs no key."""
-    ca = CertificateAuthority(safe_files.read_file(params["certificate"], follow_links=True))
-    warnings: list[str] = []
-    copy = ca_copy.build(params, ca, warnings)
-    return FlowResult(False, [], relay="", warnings=warnings, extra={"ca_copy": copy})
-
-
-def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
+def _process_certificates(
+    task: HostTask[protocol.Options], ca: CertificateAuthority, others: Sequence[CertificateAuthority]
+) -> FlowResult[str, RevocationRow]:
     """Do the module's work with one key of the CA, or raise NotesNeeded before anything is recorded."""
     certificates = read_certificates(task.params["certificates"])
-    ca = CertificateAuthority(safe_files.read_file(task.params["certificate"], follow_links=True))
     rows = {}
     revocable = {}
     for der in certificates:
@@ -115,11 +136,14 @@ def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, R
     if revocable or (not certificates and _needs_crl(task, ca)):
         try:
             had_records = records.is_in_use()
-            changed, newly_listed, extra = _revoke(task, ca, list(revocable.values()), warnings)
+            changed, newly_listed, extra = _revoke(task, ca, others, list(revocable.values()), warnings)
             has_new_records = not had_records
             new_serials = {int(revocation.serial, 16) for revocation in newly_listed}
             for der, certificate in revocable.items():
                 rows[der] = build_row(der, "revoked", changed=certificate.serial_number in new_serials)
+                if certificate.issuer != ca.chain[0].subject:
+                    _subject, name_id = ca_replies.hash_names(der)
+                    rows[der]["crl"] = records.locate_under_name(name_id, CRL_PEM)
         except _CrlWithheld as refusal:
             if not certificates:
                 raise StateError(str(refusal)) from None
@@ -135,16 +159,10 @@ def _process_certificates(task: HostTask[protocol.Options]) -> FlowResult[str, R
             error_class = type(error).__name__
 
     results = [rows[der] for der in certificates]
-    days = task.params.get("days")
-    if days is not None:
-        warnings += ca.list_expiry_warnings(days, times.now())
-        extra = {**extra, "ca_lineage": ca.list_key_identifiers()}
     if has_new_records:
         extra = {**extra, "started_records": [crl_dates.describe_new_records(ca, records)]}
-    if days is not None or changed:
-        extra = {**extra, "ca_dates": crl_dates.describe(ca, records)}
-    if days is not None or task.params.get("offline"):
-        extra = {**extra, "ca_copy": ca_copy.build(task.params, ca, warnings)}
+    if ca.former_names:
+        extra = {**extra, "former_crls": former_names.list_crls(ca, records)}
     return FlowResult(changed, results, relay=error_class, warnings=warnings, extra=extra)
 
 
@@ -191,6 +209,7 @@ def _read_key_id(certificate: x509.Certificate) -> str:
 def _revoke(
     task: HostTask[protocol.Options],
     ca: CertificateAuthority,
+    others: Sequence[CertificateAuthority],
     certificates: Sequence[x509.Certificate],
     warnings: list[str],
 ) -> tuple[bool, list[Revocation], protocol.CrlResult]:
@@ -212,14 +231,17 @@ def _revoke(
         notes = task.read_relay(protocol.REVOKE)
         if not certificates and not has_new_notes(records, notes):
             unchanged = _describe_current_crl(ca, records, params["crl_days"], params.get("offline", False))
-            if unchanged is not None:
+            sources = shared_revocations.list_sources(ca, records, others, warnings)
+            if unchanged is not None and not shared_revocations.find_missing(records, sources, warnings):
                 return False, [], unchanged
 
-        update = CrlUpdate(ca, records, params)
+        update = CrlUpdate(ca, records, params, others)
         update.add(_list_revocations(records, certificates, params["reason"]))  # 2
         update.plan(notes, task.check_mode)
         unlisted = update.crl.find_unlisted(update.revocations)
         creation_warnings = records.warn_if_new(task.check_mode)
+        if not task.check_mode:
+            _record_former_names(ca, records, certificates)
         _apply(task, ca, update)  # 3
 
     warnings += creation_warnings + update.warnings
@@ -228,6 +250,15 @@ def _revoke(
         raise _CrlWithheld(". ".join([update.refusal, *update.warnings]))
     serials = [revocation.serial for revocation in unlisted]
     return update.is_due, unlisted, {"crl": update.crl.path, "next_update": update.crl.next_update, "serials": serials}
+
+
+def _record_former_names(ca: CertificateAuthority, records: Records, certificates: Sequence[x509.Certificate]) -> None:
+    """Record the certificates that another tool has issued under a former name, which then needs its CRL."""
+    under_former_names = [certificate for certificate in certificates if certificate.issuer != ca.chain[0].subject]
+    if not under_former_names:
+        return
+    recorded = {int(serial, 16) for _key_id, serial in records.list_issued()}
+    records.add_issued(certificate for certificate in under_former_names if certificate.serial_number not in recorded)
 
 
 def _apply(task: HostTask[protocol.Options], ca: CertificateAuthority, update: CrlUpdate) -> None:

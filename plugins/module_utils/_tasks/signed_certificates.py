@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
     crl_dates,
     foreign_csrs,
     former_keys,
+    former_names,
     revocation_index,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
@@ -68,11 +69,12 @@ class _Revocations:
         self._update: CrlUpdate | None = None
         self.warnings: list[str] = []
         self._former_compromise_times: dict[str, str] = {}
-        for former in former_keys.find(task.params, ca, self.warnings):
+        formers = former_keys.find(task.params, ca, self.warnings)
+        for former in formers:
             self._read_former_records(former, task.params["crl_url"])
         if _has_fresh_crl(ca, records, task.params) and revocation_index.is_current(records):
             return
-        self._update = CrlUpdate(ca, records, task.params)
+        self._update = CrlUpdate(ca, records, task.params, [former.ca for former in formers])
         if is_writable:
             self._update.plan(task.read_relay(protocol.SIGN), task.check_mode)
         else:
@@ -140,6 +142,7 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     warnings = ca_settings.check_records(records, params)
     is_writable = not warnings
     writes_records = is_writable and not task.check_mode
+    former_names.attach(ca, params, warnings)
     if is_writable and not _has_fresh_crl(ca, records, params):
         require_notes(task.read_relay(protocol.SIGN))  # early, so that the key is not opened in both calls
 
@@ -156,6 +159,7 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
 
             has_new_crl = False
             if writes_records:  # 2
+                former_names.remember(ca, records)
                 records.add_issued(signed.values())
                 has_new_crl = revocations.refresh_crl(key)
 

@@ -19,6 +19,8 @@ class Dependant(TypedDict):
     ca: str
     #: That of the key's certificate; empty unless this issuer has provided it.
     lineage: list[str]
+    #: The ID of that certificate's issuer name, under the same condition.
+    issuer_name: str
     #: The pass in which the CAs above the key are settled: the number of its intermediates, and at least 1.
     level: int
     #: The key is due, and waits for that pass.
@@ -31,8 +33,10 @@ def needs_pass(dependant: Dependant) -> bool:
     """Return whether a key must be planned again, given what its CA's host has reported so far."""
     if dependant["is_deferred"]:
         return True
-    present = ca_lineages.read(dependant["ca"])
+    present, subject = ca_lineages.read(dependant["ca"])
     if present and dependant["is_reported"]:
+        return True
+    if ca_lineages.compare_names(dependant["issuer_name"], subject):
         return True
     return ca_lineages.compare(dependant["lineage"], present) is not None
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Recognize a CA on a host by its key and chain, which its path does not reveal.
+"""Recognize a CA on a host by its key, chain and subject, which its path does not reveal.
 
 A *lineage* has the key identifiers of a CA and of the CAs above it, in hexadecimal, with the root's last. Every
 certificate carries that of its issuer, so nothing is stored when it is installed. A CA's present lineage is noted for
@@ -15,7 +15,9 @@ import enum
 import json
 import os
 from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import MAX_IDENTIFIER_DIGITS
 
@@ -28,6 +30,28 @@ class CaChange(enum.Enum):
 
     SAME_ROOT = "its CA has a new key or chain under the same root"
     OTHER_ROOT = "its CA now has a root key that is not in its certificate's chain"
+    RENAMED = "its CA has a new name"
+    RENAMED_ROOT = "its CA is a root that has a new name"
+
+
+class Subject(NamedTuple):
+    """The subject of a CA, as ``ca_replies.hash_names`` identifies it."""
+
+    name_id: str
+    is_root: bool
+
+
+def read_subject(certificate: bytes) -> Subject:
+    """Return the subject of a CA's DER certificate, or raise FormatError."""
+    subject, issuer = ca_replies.hash_names(certificate)
+    return Subject(subject, subject == issuer)
+
+
+def compare_names(issuer_name: str, present: Subject | None) -> CaChange | None:
+    """Return whether a CA was renamed since it issued a certificate; None if it was not, or a name is unknown."""
+    if not issuer_name or present is None or issuer_name == present.name_id:
+        return None
+    return CaChange.RENAMED_ROOT if present.is_root else CaChange.RENAMED
 
 
 def build(identifiers: Iterable[str]) -> list[str]:
@@ -52,19 +76,21 @@ def name_ca(host: str, certificate: str) -> str:
     return f"{host}:{os.path.normpath(os.path.expanduser(certificate))}"
 
 
-def announce(ca: str, identifiers: Iterable[str]) -> None:
-    """Note a CA's present lineage for the other hosts of the run."""
+def announce(ca: str, identifiers: Iterable[str], subject: Subject) -> None:
+    """Note a CA's present lineage and subject for the other hosts of the run."""
     lineage = build(identifiers)
-    if lineage != read(ca):
+    if (lineage, subject) != read(ca):
         number = len(run_notes.read(_name_topic(ca)))
-        run_notes.add(_name_topic(ca), json.dumps([number, lineage]))
+        run_notes.add(_name_topic(ca), json.dumps([number, lineage, subject]))
 
 
-def read(ca: str) -> list[str]:
-    """Return the lineage that a CA's host has last reported in this run; empty if it has not answered."""
+def read(ca: str) -> tuple[list[str], Subject | None]:
+    """Return the lineage and subject that a CA's host has last reported in this run; empty if it has not answered."""
     notes = [json.loads(note) for note in run_notes.read(_name_topic(ca))]
-    _number, lineage = max(notes, default=(0, []))
-    return list(lineage)
+    if not notes:
+        return [], None
+    _number, lineage, subject = max(notes)
+    return list(lineage), Subject(*subject)
 
 
 def announce_overdue_renewal(ca: str) -> None:

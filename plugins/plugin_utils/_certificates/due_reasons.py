@@ -79,9 +79,9 @@ def find_certificate_reasons(
     yield from _find_chain_expiry(options, certificate, criteria)
     if certificate.revocation is RevocationCause.OF_CA:
         yield Reason(certificate.revocation.value)
-    elif certificate.ca_change is CaChange.SAME_ROOT:
+    elif certificate.ca_change in (CaChange.SAME_ROOT, CaChange.RENAMED):
         yield Reason(certificate.ca_change.value)
-    elif certificate.ca_change is CaChange.OTHER_ROOT:
+    elif certificate.ca_change in (CaChange.OTHER_ROOT, CaChange.RENAMED_ROOT):
         yield Reason(certificate.ca_change.value, futility=_explain_kept_root(key_id))
     if options.changed_limits:
         yield Reason(f"its certificate lacks the declared {' and '.join(options.changed_limits)}")

@@ -63,7 +63,7 @@ class InstalledCertificate:
         is_restored: Whether it was put back, because a service rejected a later certificate of the same key.
         is_placeholder: Whether it is self-signed, although it should come from a CA (placeholders.py).
         is_own_root: Whether it is a root from the issuer self_signed.
-        ca_change: How its CA on a host has changed since; None if it has not, or that is unknown.
+        ca_change: How its CA has changed since; None if it has not, or that is unknown.
         host_time: The time on its host's clock, if the host has just reported it.
     """
 

@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import engine_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import Subject
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CrlContext,
@@ -34,6 +35,7 @@ class Upkeep:
     Attributes:
         not_after: By key reference, the earliest expiry in the chain of the key's issuer, if it is known.
         records: By key reference, the records of the key's issuer, if the controller has them.
+        subjects: By key reference, the subject of the key's issuer, if the controller has its certificate.
         renewed_crls: The paths of the CRLs that were renewed, or would be.
         errors: By the CA's certificate, why its CRL could not be renewed.
         needs_task: Whether a CA is on a token or another host, where only a task can renew its CRL.
@@ -41,6 +43,7 @@ class Upkeep:
 
     not_after: dict[str, datetime.datetime | None] = field(default_factory=dict)
     records: dict[str, Records] = field(default_factory=dict)
+    subjects: dict[str, Subject] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)
     renewed_crls: list[str] = field(default_factory=list)
     errors: dict[str, ErrorRow] = field(default_factory=dict)
@@ -56,6 +59,8 @@ def inspect(issuers_by_key: Mapping[str, IssuerOption], playbook_dir: str, now: 
         upkeep.not_after.update(dict.fromkeys(keys, status.not_after))
         if status.records:
             upkeep.records.update(dict.fromkeys(keys, status.records))
+        if status.subject:
+            upkeep.subjects.update(dict.fromkeys(keys, status.subject))
     return upkeep
 
 

@@ -18,7 +18,6 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     ca_dependants,
@@ -26,7 +25,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     new_ca_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_dependants import Dependant
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import planned_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
@@ -61,7 +59,6 @@ def end_task(state: RotationState) -> None:
     for key in state.planned.values():
         _announce(state.host.name, key)
         _announce_overdue_renewal(state, key)
-        _warn_of_hidden_former_keys(state, key)
         if key.inspected.options.is_ca and key.row["key_id"] in state.progress.fresh_key_ids:
             new_ca_keys.add(str(key.row["key_id"]))
         ca = _get_ca(state, key)
@@ -113,6 +110,7 @@ def _describe(key: PlannedKey, ca: Mapping[str, Any], is_deferred: bool) -> Depe
     return Dependant(
         ca=ca_lineages.name_ca(str(ca["host"]), str(ca["certificate"])),
         lineage=key.inspected.issued_lineage,
+        issuer_name=key.inspected.issuer_name,
         level=max(_count_intermediates(key), 1),
         is_deferred=is_deferred,
         is_reported=False,
@@ -126,8 +124,10 @@ def _announce(host: str, key: PlannedKey) -> None:
         return
     with explain_malformed_reply("its certificates"):
         identifier, _issuer = certificate_parts.read_key_identifiers(bytes.fromhex(key.row["leaf"]))
+        subject = ca_lineages.read_subject(bytes.fromhex(key.row["leaf"]))
     if identifier:
-        ca_lineages.announce(ca_lineages.name_ca(host, path), [identifier.hex(), *planned_keys.read_lineage(key.row)])
+        lineage = [identifier.hex(), *planned_keys.read_lineage(key.row)]
+        ca_lineages.announce(ca_lineages.name_ca(host, path), lineage, subject)
 
 
 def _announce_overdue_renewal(state: RotationState, key: PlannedKey) -> None:
@@ -141,22 +141,3 @@ def _announce_overdue_renewal(state: RotationState, key: PlannedKey) -> None:
     ends = filter(None, (key.row["not_after"], key.row["chain_not_after"]))
     if any(times.parse(end) <= state.criteria.now for end in ends):
         ca_lineages.announce_overdue_renewal(ca_lineages.name_ca(state.host.name, path))
-
-
-def _warn_of_hidden_former_keys(state: RotationState, key: PlannedKey) -> None:
-    """Warn of a CA's former keys in ``rotation_dir``, which its issuers do not know."""
-    item = key.inspected.item
-    if not (key.inspected.options.is_ca and item["rotation_dir"] and key.row["old"]):
-        return
-    vault = state.host.vault
-    banned = standing.find_banned(vault, {old["key_id"] for old in key.row["old"]}) if vault else ()
-    for old in key.row["old"]:
-        expected = KeyLocation.parse(key.key).locate_predecessor(old["key_id"])
-        # A token keeps the key under its expected name, so a later run cannot tell where the certificate is.
-        is_hidden = KeyLocation.parse(key.key).file is not None or state.progress.of(key.key).is_replaced
-        if is_hidden and old["key_id"] not in banned:
-            state.warnings.append(
-                f"{state.host.name}: a CA's former key neither revokes nor signs its CRL from rotation_dir. Move its "
-                f"files out of {item['rotation_dir']}, so that the key is {expected} and its certificate "
-                f"{item['certificate']}.{old['key_id'][:16]}. Then remove rotation_dir from the CA's item"
-            )

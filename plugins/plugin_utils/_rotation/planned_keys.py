@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
@@ -78,6 +79,7 @@ class InspectedKey:
         noted_issuer_id: The certificate's issuer according to the vault, if the host does not know it.
         leaves_old_key: This run has just switched a shared key, whose last host destroys the old one.
         ca_lineage: The present lineage of its issuer, if that is a CA on a host and has answered.
+        ca_subject: The present subject of that CA, or of one on the controller.
     """
 
     item: KeyItem = field(repr=False)
@@ -91,6 +93,7 @@ class InspectedKey:
     noted_issuer_id: str | None = None
     leaves_old_key: bool = False
     ca_lineage: Sequence[str] = ()
+    ca_subject: ca_lineages.Subject | None = None
 
     @property
     def issued_lineage(self) -> list[str]:
@@ -99,9 +102,20 @@ class InspectedKey:
         return read_lineage(self.row) if issuer_id == self.options.issuer_id else []
 
     @property
+    def issuer_name(self) -> str:
+        """The ID of the issuer's name in the key's certificate; empty if its lineage is."""
+        if not self.issued_lineage:
+            return ""
+        _subject, issuer = ca_replies.hash_names(bytes.fromhex(self.row["leaf"] or ""))
+        return issuer
+
+    @property
     def ca_change(self) -> ca_lineages.CaChange | None:
-        """How the CA on a host has changed since it issued the key's certificate, if it is known to have."""
-        return ca_lineages.compare(self.issued_lineage, self.ca_lineage) if self.ca_lineage else None
+        """How the CA has changed since it issued the key's certificate, if it is known to have."""
+        if self.ca_subject is None:
+            return None
+        change = ca_lineages.compare(self.issued_lineage, self.ca_lineage)
+        return change or ca_lineages.compare_names(self.issuer_name, self.ca_subject)
 
 
 @dataclass(frozen=True)

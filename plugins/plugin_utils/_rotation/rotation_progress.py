@@ -156,11 +156,11 @@ class Progress:
         """Return the progress of a key."""
         return self.keys.setdefault(key, KeyProgress())
 
-    def read_ca_lineage(self, key: str) -> list[str]:
-        """Return the present lineage of a key's CA on a host; empty until the key's pass has begun."""
+    def read_ca(self, key: str) -> tuple[list[str], ca_lineages.Subject | None]:
+        """Return the present lineage and subject of a key's CA on a host; empty until the key's pass has begun."""
         dependant = self.dependants.get(key)
         if dependant is None or self.ca_level < dependant["level"]:
-            return []
+            return [], None
         return ca_lineages.read(dependant["ca"])
 
     def fail(self, key: str, error: ErrorRow | KeyopsError) -> None:

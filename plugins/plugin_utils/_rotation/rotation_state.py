@@ -180,6 +180,7 @@ class RotationState:
             changed_limits=self.items.list_changed_limits(key, row["leaf"]),
         )
         progress = self.progress.of(key)
+        ca_lineage, ca_subject = self.progress.read_ca(key)
         return InspectedKey(
             item=item,
             options=options,
@@ -188,7 +189,8 @@ class RotationState:
             is_delivered=progress.outcome == "delivered",
             sharers=self.sharers.get(row["key_id"] or ""),
             ca_records=self.upkeep.records.get(key),
-            ca_lineage=self.progress.read_ca_lineage(key),
+            ca_lineage=ca_lineage,
+            ca_subject=ca_subject or self.upkeep.subjects.get(key),
             leaves_old_key=key in self.progress.shared and progress.key_id is not None,
         )
 

@@ -72,8 +72,10 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     warnings += revocation_notes.record_reply(task.vault, result, task.check_mode)
     lineage = result.pop("ca_lineage", None)
-    if isinstance(lineage, list):
-        ca_lineages.announce(ca_lineages.name_ca(task.host, task.params["certificate"]), map(str, lineage))
+    reported_subject = result.pop("ca_subject", None)
+    if isinstance(lineage, list) and isinstance(reported_subject, dict):
+        subject = ca_lineages.Subject(str(reported_subject.get("name_id")), bool(reported_subject.get("is_root")))
+        ca_lineages.announce(ca_lineages.name_ca(task.host, task.params["certificate"]), map(str, lineage), subject)
 
     problems = [row["problem"] or "" for row in reply.results if row["state"] == "failed"]
     if problems:

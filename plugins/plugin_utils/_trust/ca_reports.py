@@ -10,12 +10,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileMissing,
     KeyopsError,
     StateError,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import attach, offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_remedies
@@ -33,7 +34,7 @@ class CaReport:
     """What a run knows of one CA.
 
     Attributes:
-        chains: In PEM, the certificate and chain of its current key, and then of each former key that is not banned.
+        chains: In PEM, the certificate and chain of its current key, and then of each unbanned former key or name.
         crls: The CRLs of those keys, unless they are banned.
         is_stored: Whether this is the vault's copy, which any archiver could have written.
         is_excluded: Whether it was not asked, because its host is compromised or retired.
@@ -90,7 +91,7 @@ def gather(visit: Visit) -> TaskResult:
 def _ask(visit: Visit, result: TaskResult) -> CaReport:
     """Return the report of a CA after its CRLs are renewed, and add the changes and warnings to ``result``."""
     copy = visit.read()
-    report = _build_report(copy, visit.vault)
+    report = _build_report(copy, visit)
     if visit.renew is None or _read_key_id(copy.certificate) in report.banned:
         return report
     try:
@@ -112,7 +113,7 @@ def _ask(visit: Visit, result: TaskResult) -> CaReport:
     if visit.check_mode:
         report.is_changing = result["changed"]
     elif result["changed"]:
-        report = _build_report(visit.read(), visit.vault)
+        report = _build_report(visit.read(), visit)
     return report
 
 
@@ -133,7 +134,7 @@ def _report_absence(visit: Visit, problem: ErrorRow) -> CaReport:
     if is_offline or not ca.is_issuer:  # only an issuer can declare a CA offline
         copy = ca_copies.read(visit.vault, ca.host, ca.options["key"])
         if copy and copy.is_offline:
-            report = _build_report(copy, visit.vault)
+            report = _build_report(copy, visit)
             report.is_stored = True
             return report
 
@@ -148,18 +149,31 @@ def _report_absence(visit: Visit, problem: ErrorRow) -> CaReport:
     return CaReport(problem=problem, is_predicted=is_new and visit.check_mode)
 
 
-def _build_report(copy: CaCopy, vault: Vault | None) -> CaReport:
-    pairs = {_read_key_id(pair["certificate"]): pair for pair in copy.crls}
-    current = _read_key_id(copy.certificate)
-    banned = standing.find_banned(vault, [current, *pairs])
+def _build_report(copy: CaCopy, visit: Visit) -> CaReport:
+    current = _identify(copy.certificate)
+    pairs = {_identify(pair["certificate"]): pair for pair in copy.crls}
+    banned = standing.find_banned(visit.vault, [key_id for key_id, _subject in (current, *pairs)])
     report = CaReport(chains=[copy.certificate], banned=sorted(banned))
-    for key_id, pair in pairs.items():
+    for (key_id, subject), pair in pairs.items():
         if key_id in banned:
             continue
-        report.crls.append(pair["crl"])
-        if key_id != current:
+        if (key_id, subject) == current:
+            report.crls.insert(0, pair["crl"])
+        # A member with crl_file can do nothing with a former key whose CRL has expired, and would refuse all CRLs.
+        elif visit.renew is None or not _has_expired(pair["crl"]):
+            report.crls.append(pair["crl"])
             report.chains.append(pair["certificate"])
     return report
+
+
+def _identify(chain: str) -> tuple[str, bytes]:
+    """Return the key ID and the subject of a chain's first certificate."""
+    certificate = trusted_cas.load([chain])[0]
+    return trusted_cas.read_key_id(certificate), certificate.subject.public_bytes()
+
+
+def _has_expired(crl: str) -> bool:
+    return crl_sets.expires_by(crl_sets.parse(crl.encode())[0], times.now())
 
 
 def _read_key_id(chain: str) -> str:

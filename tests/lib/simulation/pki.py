@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import datetime
 import hashlib
+import json
 import re
 import shutil
 from pathlib import Path
@@ -154,6 +155,11 @@ class Authority:
             assert crl.is_signature_valid(self._key.public_key())
             return crl
         return None
+
+    def read_revocation_time(self, serial: int) -> datetime.datetime:
+        """Return when the CA has recorded a revocation. The date in its CRL may be backdated."""
+        (path,) = self.directory.glob(f"ca-records/*/revoked/{serial:x}.json")
+        return datetime.datetime.fromisoformat(json.loads(path.read_text())["revoked_at"])
 
     def issue(self, name: str, public_key: object, signs: bool) -> bytes:
         """Issue a certificate for TLS or for mail by hand, and return it with the issuing CA's in PEM."""

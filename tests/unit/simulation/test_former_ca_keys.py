@@ -204,16 +204,37 @@ def test_a_renewal_names_only_the_crl_that_it_has_signed(site, monkeypatch):
     assert authority_crls.renew(settings, CrlContext(None, "/", False)) == [str(site.first_crl)]
 
 
-def test_a_former_key_in_rotation_dir_is_reported_until_it_is_moved(site):
+def test_a_former_key_in_rotation_dir_revokes_and_stays_trusted(site):
+    site.root["rotation_dir"] = str(site.fleet.directory / "ca1" / "kept")
+    site.leaf["ca_file"] = str(site.fleet.directory / "web1" / "roots.pem")
+    trusted = [{"host": "ca1", "certificate": site.root["certificate"]}]
+    site.fleet.hosts["web1"]["keyops_trusted_roots"] = trusted
+    assert "neither revokes" not in site.succeed("rotate", keyops_rotate_key_ids=[site.first_id]).output
+    assert site.first_root.read_text() in Path(site.leaf["ca_file"]).read_text()
+    site.revoke(site.first_leaf)
+    assert site.is_first_leaf_revoked()
+
+
+def test_a_former_key_that_an_earlier_release_put_into_rotation_dir_is_reported_until_it_is_moved(site):
     kept = site.fleet.directory / "ca1" / "kept"
     site.root["rotation_dir"] = str(kept)
-    assert "neither revokes" in site.succeed("rotate", "ca1", keyops_rotate_key_ids=[site.first_id]).output
+    site.replace_ca_key()
+    shutil.rmtree(kept.parent / "ca-history")
+    assert "neither revokes" in site.succeed("rotate", "ca1").output
     for path in kept.glob(f"*.{site.first_id[:16]}"):
         path.rename(kept.parent / path.name.removeprefix("ca1_"))
-    del site.root["rotation_dir"]
     assert "neither revokes" not in site.succeed("rotate", "ca1").output
     site.revoke(site.first_leaf)
     assert site.is_first_leaf_revoked()
+
+
+def test_a_former_root_with_an_expired_crl_stays_trusted_while_it_is_needed(site, monkeypatch):
+    site.replace_ca_key()
+    site.leaf["ca_file"] = str(site.fleet.directory / "web1" / "roots.pem")
+    site.fleet.hosts["web1"]["keyops_trusted_roots"] = [{"host": "ca1", "certificate": site.root["certificate"]}]
+    pass_time(monkeypatch, 31)
+    site.succeed("provision")
+    assert site.first_root.read_text() in Path(site.leaf["ca_file"]).read_text()
 
 
 def check_expired_crl(site):

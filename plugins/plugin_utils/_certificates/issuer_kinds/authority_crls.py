@@ -11,7 +11,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates, former_keys
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
+    ca_settings,
+    crl_dates,
+    former_keys,
+    shared_revocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
     CertificateAuthority,
 )
@@ -83,14 +88,17 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> list[str]:
 
 
 def _has_former_key_to_attend(params: Options, ca: CertificateAuthority, context: CrlContext) -> bool:
-    """Return whether a former key of the CA owes a CRL, or can be removed."""
-    for former in former_keys.find(params, ca, context.warnings):
-        try:
+    """Return whether a former key of the CA owes a CRL or can be removed, or a key lacks another's revocation."""
+    formers = former_keys.find(params, ca, context.warnings)
+    keys = [ca, *(former.ca for former in formers)]
+    signers = [ca, *(former.ca for former in formers if not former.has_expired and not former.is_file_missing)]
+    try:
+        for former in formers:
             if former.has_due_crl(params) if former.is_needed() else not former.is_file_missing:
                 return True
-        except KeyopsError:  # the attempt reports it
-            return True
-    return False
+        return any(shared_revocations.is_behind(params, signer, keys) for signer in signers)
+    except KeyopsError:  # the attempt reports it
+        return True
 
 
 def _needs_attention(params: Options, ca: CertificateAuthority, context: CrlContext) -> bool:

@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import cer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     absent_cas,
+    ca_lineages,
     issuer_settings,
     new_ca_keys,
 )
@@ -170,7 +171,8 @@ class AuthorityIssuer(Issuer):
                 return IssuerStatus()
             return IssuerStatus(warnings=(f"A CA cannot renew certificates ({error}). Correct issuer.authority",))
         records = Records(params["records"], params["certificate"], ca.key_id)
-        return IssuerStatus(ca.not_after, tuple(ca.list_expiry_warnings(params["days"], now)), records)
+        subject = ca_lineages.Subject(ca.name_id, is_root=ca.chain[0].subject == ca.chain[0].issuer)
+        return IssuerStatus(ca.not_after, tuple(ca.list_expiry_warnings(params["days"], now)), records, subject)
 
     def read_dates(self, playbook_dir: str) -> CaDates | None:
         if "host" in self.settings:

@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import Subject
 
 _OPTION_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,39}")
 
@@ -121,11 +122,13 @@ class IssuerStatus:
         not_after: The earliest expiry in the CA's chain, or None if it is unknown.
         warnings: Texts that are the same for all hosts.
         records: The CA's records, if the controller has them.
+        subject: The CA's subject, if the controller has its certificate.
     """
 
     not_after: datetime.datetime | None = None
     warnings: tuple[str, ...] = ()
     records: Records | None = field(default=None, compare=False)
+    subject: Subject | None = None
 
 
 class Issuer(ABC):

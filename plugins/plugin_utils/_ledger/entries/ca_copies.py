@@ -48,7 +48,7 @@ class CaCopy:
         id: The authority key identifier of its certificates.
         next_update, crl_due: When its CRL expires and is due; empty if it has none.
         certificate: Its certificate and chain in PEM; empty unless it is offline.
-        crls: If it is offline, ``certificate`` and ``crl`` in PEM for its current key and each former one.
+        crls: If it is offline, ``certificate`` and ``crl`` in PEM for each of its keys and their names.
         former: If it is offline, the dates of the CRLs that its former keys renew.
     """
 

@@ -56,8 +56,7 @@ def was_revoked_by_run(step: Transition, serial: int) -> bool:
     """Return whether the run has revoked a certificate. Any CRL also publishes what an unfinished run has recorded."""
     if serial not in step.after.revoked - step.before.ever_revoked:
         return False
-    entry = step.after.crl.get_revoked_certificate_by_serial_number(serial)
-    return (step.world.clock.now() - entry.revocation_date_utc).total_seconds() < 30
+    return (step.world.clock.now() - step.world.authority.read_revocation_time(serial)).total_seconds() < 30
 
 
 def check_former_employees_get_nothing(step: Transition) -> Iterator[str]:

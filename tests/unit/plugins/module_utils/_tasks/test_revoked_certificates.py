@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import datetime
 import hashlib
+import json
 import multiprocessing
 import os
 import shutil
@@ -16,9 +17,11 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 from harness import other_openssl
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_openssl
+from key_files.post_quantum_files import compute_key_id
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
@@ -218,3 +221,96 @@ def test_certificates_name_the_urls(ca: CaFiles) -> None:
     assert urls["crl_url"] in shown.partition("CRL Distribution Points")[2]
     with pytest.raises(OptionError):
         issue(ca, request(ca), crl_url="pki.example.com/ca.crl")
+
+
+def test_a_new_entry_is_backdated_with_its_crl(ca: CaFiles, monkeypatch: pytest.MonkeyPatch) -> None:
+    now = times.now()
+    monkeypatch.setattr(times, "now", lambda: now)
+    revoke(ca, issue(ca, request(ca)))
+    crl = x509.load_pem_x509_crl(find_crl(ca).read_bytes())
+    assert crl[0].revocation_date_utc == crl.last_update_utc <= now - datetime.timedelta(hours=1)
+    (record,) = ca.folder.glob("ca-records/*/revoked/*.json")
+    assert json.loads(record.read_text())["revoked_at"] == times.format_time(now)
+
+
+def certify_root(ca: CaFiles, name: str) -> None:
+    """Replace the CA's certificate as another tool would."""
+    usage = ("-addext", "keyUsage=critical,keyCertSign,cRLSign")
+    story.openssl("req", "-x509", "-key", ca.key, "-subj", f"/CN={name}", *usage, "-days", 90, "-out", ca.certificate)
+
+
+def replace_key(ca: CaFiles, name: str = "ca") -> str:
+    """Give the CA a new key as a rotation does, and return the first digits of the old one's ID."""
+    short_id = compute_key_id(ca.key.read_bytes())[:16]
+    for path in (ca.key, ca.certificate):
+        path.rename(f"{path}.{short_id}")
+    story.openssl("genpkey", "-algorithm", "ed25519", "-out", ca.key)
+    certify_root(ca, name)
+    return short_id
+
+
+def count_listings(ca: CaFiles, certificate: str) -> int:
+    """Return how many of the CA's CRLs list a certificate."""
+    serial = x509.load_pem_x509_certificate(certificate.encode()).serial_number
+    crls = [x509.load_pem_x509_crl(path.read_bytes()) for path in ca.folder.rglob("crl.pem")]
+    return sum(crl.get_revoked_certificate_by_serial_number(serial) is not None for crl in crls)
+
+
+def test_each_key_lists_the_revocations_of_the_others(ca: CaFiles) -> None:
+    early, late = (issue(ca, request(ca, name)) for name in ("early", "late"))
+    revoke(ca, early)
+    replace_key(ca)
+    new = issue(ca, request(ca, "new"))
+    assert count_listings(ca, early) == 2
+    for certificate in (late, new):
+        assert revoke(ca, certificate, check_mode=True).changed and count_listings(ca, certificate) == 0
+        assert states(revoke(ca, certificate)) == [("revoked", True)] and count_listings(ca, certificate) == 2
+    assert not revoke(ca).changed
+
+
+@pytest.mark.parametrize("is_banned", [False, True])
+def test_the_current_key_lists_the_revocations_of_one_that_cannot_sign(ca: CaFiles, is_banned: bool) -> None:
+    web = issue(ca, request(ca))
+    banned = [compute_key_id(ca.key.read_bytes())] if is_banned else []
+    short_id = replace_key(ca)
+    revoke(ca)
+    if not is_banned:
+        os.remove(f"{ca.key}.{short_id}")
+    params = {**options_of(ca), "certificates": [web], "reason": "keyCompromise"}
+    done = revoked_certificates.run(HostTask(params, relay={"certificates": [], "digest": "", "banned": banned}))
+    assert done.changed and states(done) == [("unknown", False)] and count_listings(ca, web) == 1
+
+
+def test_the_revocations_of_a_key_whose_files_are_lost_stay_listed(ca: CaFiles) -> None:
+    web = issue(ca, request(ca))
+    revoke(ca, web)
+    for path in list(ca.folder.glob(f"*.{replace_key(ca)}")):
+        path.unlink()
+    revoke(ca)
+    assert count_listings(ca, web) == 2
+
+
+def test_a_key_with_another_subject_keeps_its_revocations_to_itself(ca: CaFiles) -> None:
+    web = issue(ca, request(ca))
+    replace_key(ca, "second")
+    revoke(ca)
+    revoke(ca, web)
+    assert count_listings(ca, web) == 1
+
+
+def test_a_former_name_has_a_crl_until_its_certificates_expire(
+    ca: CaFiles, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    web, mail = (issue(ca, request(ca, name)) for name in ("web", "mail"))
+    former = Path(shutil.copy(ca.certificate, tmp_path))
+    certify_root(ca, "corrected")
+    done = revoke(ca, web)
+    (path,) = done.extra["former_crls"]
+    assert states(done) == [("revoked", True)] and done.results[0]["crl"] == path
+    assert "certificate revoked" in verify_with_openssl(former, web, "-crl_check", "-CRLfile", path)
+    assert "OK" in verify_with_openssl(former, mail, "-crl_check", "-CRLfile", path)
+    assert not revoke(ca).changed
+
+    later = times.now() + datetime.timedelta(days=11)
+    monkeypatch.setattr(times, "now", lambda: later)
+    assert revoke(ca).extra["former_crls"] == [] and not os.path.exists(path)
