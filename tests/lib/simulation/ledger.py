@@ -266,11 +266,11 @@ class Ledger:
             self.keys[key_id] = Key(f"key{len(self.keys) + 1}", key_id, private_key)
         return self.keys[key_id]
 
-    def find_issuer(self, certificate: x509.Certificate) -> Key | None:
-        """Return the key that has signed a certificate, if it belongs to a declared CA."""
+    def find_issuer(self, signed: x509.Certificate | x509.CertificateRevocationList) -> Key | None:
+        """Return the key that has signed a certificate or CRL, if it belongs to a declared CA."""
         cas = [key for key in self.keys.values() if key.is_ca]
         by_id = {x509.SubjectKeyIdentifier.from_public_key(key.private_key.public_key()).digest: key for key in cas}
-        return by_id.get(pki.read_issuer_id(certificate))
+        return by_id.get(pki.read_issuer_id(signed))
 
     def forget_lost_revocations(self) -> None:
         """Forget the revocations of which neither the CA nor the vault has a record any more."""

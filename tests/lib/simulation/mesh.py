@@ -10,7 +10,8 @@ not among ``World.hosts``, whose steps and checks assume the CA of pki.py.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import shutil
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from simulation.hosts import Host
@@ -49,9 +50,11 @@ class Mesh:
     """A root, an intermediate and two members, each on a host of its own.
 
     Attributes:
+        hosts: All of them, and those from which a CA has moved.
         root: The root above ``intermediate``.
         intermediate: The members' issuer.
         is_root_offline: Whether the inventory declares that. The root's host may be running nevertheless.
+        awaited_files: By a CA's new host, the former one that still has its files.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -59,6 +62,8 @@ class Mesh:
         self.hosts = [Host(name, directory / name) for name in ("peer1", "peer2", "issuer", "root")]
         *self.members, self.issuer_host, self.root_host = self.hosts
         self.is_root_offline = False
+        self.awaited_files: dict[Host, Host] = {}
+        self._directory = directory
         self._ca_count = 0
         for member in self.members:
             _declare_member(member)
@@ -101,6 +106,46 @@ class Mesh:
         for member in self.members:
             member.variables["keyops_trusted_roots"] = [self.root.build_reference()]
 
+    def rename(self, ca: DeclaredCa, has_key_id: bool) -> None:
+        """Give a CA's item a name that no CA has had."""
+        self._ca_count += 1
+        ca.item["names"] = [f"Mesh renamed {self._ca_count}{' {key_id}' if has_key_id else ''}"]
+
+    def move_items(self, source: Host) -> Host:
+        """Declare a host's CAs on a new host instead, and return that. Their files stay where they are."""
+        name = f"{'root' if source is self.root_host else 'issuer'}{len(self.hosts)}"
+        target = Host(name, self._directory / name)
+        self.hosts.append(target)
+        target.items, source.items = source.items, {}
+        target.is_reachable, source.is_reachable = source.is_reachable, True
+        self.awaited_files[target] = self.awaited_files.pop(source, source)
+
+        references = [item["issuer"].get("authority") for host in self.hosts for item in host.items.values()]
+        for member in self.members:
+            references += member.variables["keyops_trusted_roots"]
+        for reference in references:
+            if reference and reference["host"] == source.name:
+                reference["host"] = target.name
+                _move_paths(reference, target)
+        for item in target.items.values():
+            _move_paths(item, target)
+
+        if source is self.root_host:
+            self.root_host = target
+            self.root = replace(self.root, host=target)
+        else:
+            self.issuer_host = target
+            self.intermediate = replace(self.intermediate, host=target)
+        return target
+
+    def move_files(self, target: Host) -> None:
+        """Bring the keys, certificates and records that a host awaits, unless it has generated keys meanwhile."""
+        source = self.awaited_files.pop(target, None)
+        if source is None or any(target.keys_dir.glob("*.key")):
+            return
+        shutil.copytree(source.keys_dir, target.keys_dir, dirs_exist_ok=True)
+        source.install()
+
     def _declare_ca(self, host: Host, issuer: dict) -> DeclaredCa:
         self._ca_count += 1
         name = f"ca{self._ca_count}"
@@ -108,6 +153,11 @@ class Mesh:
         item.update(purpose="ca", names=[f"Mesh {host.name} {self._ca_count}"], issuer=issuer)
         host.declare(name, item)
         return DeclaredCa(host, name)
+
+
+def _move_paths(options: dict, host: Host) -> None:
+    for option in options.keys() & {"key", "certificate"}:
+        options[option] = str(host.keys_dir / Path(options[option]).name)
 
 
 def _build_item(host: Host, name: str, usage: str) -> dict:

@@ -171,7 +171,16 @@ TOKEN_CAS = Start(
     needs_tokens=True,
 )
 
-_CA_STEPS = ("renew_mesh_ca", "rekey_mesh_ca", "lose_mesh_ca", "steal_mesh_ca", "replace_mesh_ca", "steal_member_key")
+_CA_STEPS = (
+    "renew_mesh_ca",
+    "rekey_mesh_ca",
+    "lose_mesh_ca",
+    "steal_mesh_ca",
+    "replace_mesh_ca",
+    "rename_mesh_ca",
+    "move_mesh_ca",
+    "steal_member_key",
+)
 
 #: The inventory declares a root and an intermediate, whose members verify each other with CRLs.
 PRIVATE_CA = Start("private CA", commands=("add_mesh",), favoured_steps=_CA_STEPS)

@@ -177,7 +177,7 @@ def restore_crl(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 @action
 def restore_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
-    """Bring back the CA's key, or a missing key of a host if a backup has the one that fits its certificate."""
+    """Bring back the CA's key, a moved CA's files, or a key of which a backup has the one that fits its certificate."""
     world = simulation.world
     path = Path(remedy["path"])
     if path == world.authority.key_path:
@@ -188,6 +188,8 @@ def restore_file(simulation: Simulation, remedy: dict, _failed: Run) -> None:
     if found is None or path.exists() or locations.is_on_token(remedy["path"]):
         return
     host, name = found
+    if world.mesh:
+        world.mesh.move_files(host)
     for backup in simulation.notes.get("backups", ()):
         saved = backup.path.parent / host.directory.name / path.relative_to(host.disk)
         if services.load_chain(str(saved), host.items[name]["certificate"]):

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""A private CA's root and intermediate are renewed, re-keyed, lost, stolen and replaced, and the root goes offline."""
+"""A private CA's root and intermediate are renewed, re-keyed, renamed, moved, lost, stolen, replaced and offline."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from pathlib import Path
 from cryptography import x509
 
 from simulation.choices import Choices, NotApplicable
+from simulation.hosts import Host
 from simulation.ledger import Key
 from simulation.mesh import MEMBER_KEY, DeclaredCa, Mesh
 from simulation.player.runs import Run
@@ -55,7 +56,7 @@ def renew_mesh_ca(simulation: Simulation, choices: Choices) -> None:
     _count(simulation, ca, "due")
 
     clock = simulation.world.clock
-    expiry = x509.load_pem_x509_certificate(simulation.state.files[ca.item["certificate"]]).not_valid_after_utc
+    expiry = _read_certificate(simulation, ca).not_valid_after_utc
     clock.advance(days=max((expiry - _DUE - clock.now()).days, 0))
     simulation.world.authority.renew()  # or else the other hosts would fail the run
     if not simulation.world.mesh.root_host.is_reachable:
@@ -103,21 +104,68 @@ def lose_mesh_ca(simulation: Simulation, choices: Choices) -> None:
 
 @step("mesh", weight=3)
 def steal_mesh_ca(simulation: Simulation, choices: Choices) -> None:
-    """Report a CA's key as stolen, and rotate what it has certified."""
+    """Report a CA's key as stolen, perhaps while a host is down, and rotate what it has certified."""
     ca = _choose_ca(simulation, choices)
+    down = _choose_down_host(simulation, choices)
     manner = Manner.choose(choices)
     _count(simulation, ca, "stolen")
     with _start_root(simulation):
-        _report_theft(simulation, _get_key(simulation, ca.item), manner)
+        _report_theft(simulation, _get_key(simulation, ca.item), down, manner)
         simulation.run(Run("rotate"))
 
 
 @step("mesh", weight=3)
 def steal_member_key(simulation: Simulation, choices: Choices) -> None:
-    """Report a member's key as stolen. A former key of the intermediate may have certified it."""
+    """Report a member's key as stolen, perhaps while a host is down. A former CA key may have certified it."""
     member = choices.one("member", _get_mesh(simulation).members)
     key = _get_key(simulation, member.items[MEMBER_KEY])
-    _report_theft(simulation, key, Manner.choose(choices))
+    down = _choose_down_host(simulation, choices)
+    _report_theft(simulation, key, down, Manner.choose(choices))
+
+
+@step("mesh", weight=3)
+def rename_mesh_ca(simulation: Simulation, choices: Choices) -> None:
+    """Correct a CA's name, provision, and rotate. A root needs a new key for that, or else gets its name back."""
+    ca = _choose_ca(simulation, choices)
+    has_key_id = choices.flag("key_id", 0.3)
+    has_new_key = choices.flag("new_key", 0.4)
+    manner = Manner.choose(choices)
+    _count(simulation, ca, "renamed")
+
+    mesh = simulation.world.mesh
+    former_names = ca.item["names"]
+    former_subject = _read_certificate(simulation, ca).subject
+    variables = {"keyops_rotate_key_ids": [_get_key(simulation, ca.item).key_id]} if has_new_key else {}
+    mesh.rename(ca, has_key_id)
+    with _start_root(simulation):
+        simulation.run(Run("provision"), manner)
+        simulation.run(Run("rotate", variables))
+        if ca == mesh.root and _read_certificate(simulation, ca).subject == former_subject:
+            ca.item["names"] = former_names
+            simulation.run(Run("provision"))
+
+
+@step("mesh", weight=3)
+def move_mesh_ca(simulation: Simulation, choices: Choices) -> None:
+    """Move a CA's items to a new host. Its files move first, after a provision and a rotation, or only on request."""
+    ca = _choose_ca(simulation, choices)
+    files = choices.one("files", ["first", "later", "on_request"])
+    manner = Manner.choose(choices)
+    _count(simulation, ca, f"moved {'after' if files == 'first' else 'before'} its files")
+
+    mesh = simulation.world.mesh
+    for item in ca.host.items.values():
+        item.pop("lost", None)
+    host = mesh.move_items(ca.host)
+    simulation.world.machines.append(host)
+    if files == "first":
+        mesh.move_files(host)
+    with _start_root(simulation):
+        simulation.run(Run("provision"), manner)
+        simulation.run(Run("rotate"))
+        if files == "later":
+            mesh.move_files(host)
+            simulation.run(Run("provision"))
 
 
 @step("mesh", weight=3)
@@ -161,6 +209,16 @@ def _choose_ca(simulation: Simulation, choices: Choices) -> DeclaredCa:
     return ca
 
 
+def _read_certificate(simulation: Simulation, ca: DeclaredCa) -> x509.Certificate:
+    return x509.load_pem_x509_certificate(simulation.state.files[ca.item["certificate"]])
+
+
+def _choose_down_host(simulation: Simulation, choices: Choices) -> Host | None:
+    mesh = simulation.world.mesh
+    hosts = {member.name: member for member in mesh.members} | {"issuer": mesh.issuer_host, "root": mesh.root_host}
+    return choices.maybe("down", hosts, 0.4)
+
+
 def _count(simulation: Simulation, ca: DeclaredCa, event: str) -> None:
     tier = "root" if ca.host is simulation.world.mesh.root_host else "intermediate"
     simulation.counts[f"mesh: the {tier} is {event}"] += 1
@@ -177,8 +235,14 @@ def _start_root(simulation: Simulation) -> Iterator[None]:
         host.is_reachable = was_running
 
 
-def _report_theft(simulation: Simulation, key: Key, manner: Manner) -> None:
+def _report_theft(simulation: Simulation, key: Key, down: Host | None, manner: Manner) -> None:
+    """Run ``compromise`` for a key. The host ``down`` is unreachable during that run."""
     key.is_stolen = True
     run = Run("compromise", {"keyops_compromised_keys": [key.key_id], "keyops_reason": f"{key.name} was copied"})
     simulation.unfinished[key.name] = run
+    if down is None or not down.is_reachable:
+        simulation.run(run, manner)
+        return
+    down.is_reachable = False
     simulation.run(run, manner)
+    down.is_reachable = True
