@@ -79,8 +79,13 @@ def test_a_new_root_key_gets_its_own_name(tmp_path):
     assert fleet.verify(earlier, fleet.member["certificate"]) == ["VALID", "VALID"]
 
 
-def test_a_new_key_under_the_same_name_warns_once(tmp_path):
+def test_a_new_key_under_the_same_name_warns_once_with_a_remedy_that_works(tmp_path):
     fleet = Fleet(tmp_path, "Root CA", "Issuing CA")
     assert "Java" not in fleet.run("provision").screen
     assert "2 keys of the CA CN=Issuing CA. Java" in fleet.replace_key(fleet.issuing).screen
     assert "Java" not in fleet.run("rotate").screen
+
+    fleet.issuing["names"] = ["Issuing CA {key_id}"]
+    assert "Java" not in fleet.run("provision").screen
+    assert "Java" not in fleet.run("rotate").screen
+    assert fleet.verify(fleet.member["certificate"]) == ["VALID"]
