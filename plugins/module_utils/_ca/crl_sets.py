@@ -112,7 +112,7 @@ def select(
     roots = trusted_cas.load(request["roots"])
     cas = trusted_cas.load(request["cas"])
     # Even without its root, a CA is known to be trusted if the file has a CRL with its signature.
-    known = [ca for ca in cas if trusted_cas.is_proven(ca, present)] if "ca_file" in request["gaps"] else []
+    known = [ca for ca in cas if _may_lack_root(request, ca) and trusted_cas.is_proven(ca, present)]
     signers = list(cas)
     for key_id, chain in own_chains.items():
         signers += chain
@@ -166,6 +166,11 @@ def has_other_revocations(ca: x509.Certificate, texts: Iterable[str]) -> bool:
         serials = own if trusted_cas.has_issued(ca, crl) else others
         serials.update(_list_serials(crl))
     return not others <= own
+
+
+def _may_lack_root(request: TrustRequest, ca: x509.Certificate) -> bool:
+    """Return whether a CA may be under a root that the member keeps although the request lacks it."""
+    return "ca_file" in request["gaps"] or trusted_cas.read_identifier(ca) in (request["needed"] or ())
 
 
 def _replace(selected: Sequence[_Verified], present: Sequence[x509.CertificateRevocationList]) -> Selection:
