@@ -77,8 +77,8 @@ def find_missing(
 def is_behind(params: CaOptions, ca: CertificateAuthority, keys: Iterable[CertificateAuthority]) -> bool:
     """Return whether one of a CA's keys has a CRL that lacks a revocation of the others. Raise KeyopsError."""
     records = Records(params["records"], params["certificate"], ca.key_id)
-    if not ca.may_sign_crls or not records.is_in_use():
-        return False
     warnings: list[str] = []  # the next CRL reports them
     sources = list_sources(ca, records, keys, warnings)
+    if not sources or not ca.may_sign_crls or not records.is_in_use():
+        return False
     return bool(find_missing(records, sources, warnings))

@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import Inventory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
@@ -103,6 +104,8 @@ def _is_kept(path: str, facts: CertificateFacts, records: _HostRecords, problems
     parent, _slash, directory_name = directory.rpartition("/")
     if directory_name == "issued":
         return _is_ca_record(parent, name, facts)
+    if directory_name == "ca-history" or parent.endswith("/names"):
+        return _is_chain_of_ca_name(path, facts)
     if parent != records.state_dir:
         return False
     if directory_name == "certificates":
@@ -120,6 +123,15 @@ def _is_ca_record(records_dir: str, name: str, facts: CertificateFacts) -> bool:
         return False
     serial = describe.describe_certificate(facts)["serial"].lstrip("0")
     return name == f"{facts.key_id}-{serial}.pem" and os.path.isdir(os.path.join(records_dir, "revoked"))
+
+
+def _is_chain_of_ca_name(path: str, facts: CertificateFacts) -> bool:
+    """Return whether a file is a CA's copy of its certificate under one of its names (_ca/former_names.py)."""
+    if facts.kind != certificate_parts.CERTIFICATE or not facts.is_authority:
+        return False
+    short_id = facts.key_id[:16]
+    name_id, _issuer = ca_replies.hash_names(facts.der)
+    return path.endswith((f"/{short_id}/names/{name_id}/ca.pem", f"/ca-history/{short_id}-{name_id}.pem"))
 
 
 def _find_certified_key_ids(inventory: Inventory, state_dir: str, problems: list[str]) -> set[str]:

@@ -11,6 +11,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+from cryptography import x509
 from hsm.token_site import TokenSite
 from issuers import authorities
 from issuers.authorities import verify_with_openssl
@@ -19,6 +20,7 @@ from key_files.post_quantum_files import compute_key_id, openssl
 from plays import story
 from simulation.player.runs import Run
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_crls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CrlContext
@@ -270,17 +272,21 @@ def test_the_audit_reports_an_expiring_crl(site, monkeypatch):
     assert "KL053" not in site.play("audit").screen
 
 
+def import_key(token, key, *names):
+    public_key = key.with_name("public.der")
+    public_key.write_bytes(openssl("pkey", "-in", str(key), "-pubout", "-outform", "DER"))
+    for path, kind in ((key, "privkey"), (public_key, "pubkey")):
+        token.tool("--write-object", str(path), "--type", kind, "--usage-sign", *names)
+
+
 def test_a_former_key_on_a_token_revokes_until_it_is_removed(tmp_path):
     bench = TokenSite(tmp_path)
     old, new = (authorities.authority(tmp_path / name) for name in ("old", "new"))
     issued = authorities.signed_by_openssl(old, authorities.create_csr(tmp_path, "www"))
     suffix = compute_key_id(old.key.read_bytes())[:16]
     shutil.copy(old.certificate, f"{new.certificate}.{suffix}")
-    public_key = tmp_path / "public.der"
-    public_key.write_bytes(openssl("pkey", "-in", str(old.key), "-pubout", "-outform", "DER"))
     names = ("--label", f"ca.{suffix}", "--id", "77")
-    for path, kind in ((old.key, "privkey"), (public_key, "pubkey")):
-        bench.token.tool("--write-object", str(path), "--type", kind, "--usage-sign", *names)
+    import_key(bench.token, old.key, *names)
     options = {"key": bench.token.key("ca")["key"], "key_pin": bench.token.pin, "certificate": str(new.certificate)}
 
     (row,) = bench.succeed("revoked_certificates", certificates=[issued], **options)["results"]
@@ -289,3 +295,36 @@ def test_a_former_key_on_a_token_revokes_until_it_is_removed(tmp_path):
     bench.token.tool("--delete-object", "--type", "privkey", *names)
     (row,) = bench.succeed("revoked_certificates", certificates=[issued], reason="keyCompromise", **options)["results"]
     assert row["state"] == "unknown" and "is missing" in row["problem"]
+
+
+@pytest.mark.needs("softhsm2")
+def test_a_ca_on_a_token_keeps_its_former_name_and_its_key_with_a_rotation_dir(tmp_path, monkeypatch):
+    (tmp_path / "hsm").mkdir()
+    token = TokenSite(tmp_path / "hsm").token
+    monkeypatch.setenv("SOFTHSM2_CONF", token.store.environment["SOFTHSM2_CONF"])
+    # Unlike a key that the collection generates, SoftHSM can relabel an imported one.
+    import_key(token, authorities.authority(tmp_path / "imported").key, "--label", "issuing", "--id", "77")
+    fleet = NewFleet(tmp_path, "ca1", "web1")
+    root = fleet.declare("ca1", "root", "ca", "self_signed")
+    options = {"key": token.key("issuing")["key"], "pin": token.pin, "regenerate": "never"}
+    options["rotation_dir"] = f"{tmp_path}/ca1/kept"
+    issuing = fleet.declare("ca1", "issuing", "ca", build_issuer(root, "ca1", days=900), **options)
+    crls = tmp_path / "web1" / "crls.pem"
+    leaf = fleet.declare("web1", "www", "tls_client", build_issuer(issuing, "ca1"), crl_file=str(crls))
+    variables = {"keyops_vault": {"path": f"{tmp_path}/vault/vault.db"}, "keyops_trusted_roots": [root["certificate"]]}
+
+    def play(playbook, **extra):
+        outcome = fleet.play(Run(playbook, extra), **variables)
+        assert outcome.succeeded, outcome.message
+
+    play("provision")
+    issuing["names"] = ["Corrected"]
+    play("provision")
+    certificate = x509.load_pem_x509_certificate(Path(issuing["certificate"]).read_bytes())
+    first = Path(leaf["certificate"]).read_text()
+    play("rotate", keyops_rotate_key_ids=[trusted_cas.read_key_id(certificate)])
+    crls.unlink()
+    play("rotate")
+
+    assert crls.read_text().count("BEGIN X509 CRL") == 4
+    assert "OK" in verify_with_openssl(Path(root["certificate"]), first, "-crl_check_all", "-CRLfile", str(crls))

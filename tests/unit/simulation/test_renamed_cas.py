@@ -3,6 +3,7 @@
 
 """A CA whose name is corrected locks out none of its certificates."""
 
+import json
 import shutil
 import subprocess
 from pathlib import Path
@@ -66,3 +67,16 @@ def test_a_root_stays_trusted_under_its_former_name(fleet):
     assert fleet.accepts(fleet.first)
     assert "a root that has a new name" in fleet.run("rotate").output
     assert fleet.accepts(fleet.first) and fleet.accepts(fleet.member["certificate"])
+
+
+def test_the_audit_does_not_take_a_former_names_certificate_for_one_in_use(tmp_path):
+    fleet = Fleet(tmp_path, "ca1")
+    fleet.issuing["names"] = ["Corrected"]
+    fleet.issuing["issuer"]["authority"]["days"] = 400
+    fleet.run("provision")
+    policy = {"version": 1, "usages": {"certificate_signing": {"certificate_max_validity": "500d"}}}
+    options = {"keyops_audit_paths": [f"{tmp_path}/ca1"], "keyops_audit_crypttab": "", "keyops_audit_weak_keys": "off"}
+    fleet.play(Run("audit", limit="ca1"), keyops_policy=policy, **options)
+    (report,) = tmp_path.rglob("audit.json")
+    too_long = [row["place"] for row in json.loads(report.read_text())["findings"] if row["id"] == "KL023"]
+    assert too_long == [fleet.root["key"]]

@@ -128,7 +128,7 @@ class IssuerStatus:
     not_after: datetime.datetime | None = None
     warnings: tuple[str, ...] = ()
     records: Records | None = field(default=None, compare=False)
-    subject: Subject | None = None
+    subject: Subject | None = field(default=None, compare=False)
 
 
 class Issuer(ABC):
