@@ -13,6 +13,7 @@ from issuers.mutual_tls_fleet import MutualTlsFleet
 from issuers.new_fleet import build_issuer
 from plays.story import openssl, run_flow
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 
 pytestmark = pytest.mark.system
@@ -98,6 +99,8 @@ def test_a_crl_from_the_future_replaces_none_that_works(fleet, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(times, "now", lambda: later)
         revoke(fleet.issuing, fleet.members[1])
+    # By its own clock, the CA has no reason to sign again.
+    monkeypatch.setattr(crl_dates, "is_fresh", lambda *_arguments: True)
 
     fleet.run("rotate", "is not valid yet", limit="web1")
 
