@@ -1,6 +1,6 @@
 ---
 minor_changes:
-  - keyops_keys - the option ``crl_ca`` limits ``crl_file`` to the CRL of one CA, for etcd and Node.js, which read only the first of a file.
+  - keyops_keys - the option ``crl_ca`` limits ``crl_file`` to the CRL of one CA, for etcd and Node, which read only the first of a file.
   - status - names the members whose ``crl_file`` lacks a current CRL, also in ``certificates.outdated_crls``.
 bugfixes:
   - ca_file, crl_file - a CA that does not answer, or whose CRL is unusable, keeps its entries and no longer blocks those of the other CAs.
