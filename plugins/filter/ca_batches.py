@@ -12,7 +12,7 @@ short_description: "Internal: Combine the CSRs that the hosts of a play have for
 version_added: 1.0.0
 description:
   - The first host that waits for a CA submits the CSRs of all hosts.
-  - The role P(keyops.lifecycle.certify#role) uses this filter.
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 positional: hostvars, host
 options:

@@ -11,7 +11,7 @@ short_description: "Internal: List the CAs whose CRL a task must renew, and choo
 version_added: 1.1.0
 description:
   - Selects the CAs whose key is on a token or on another host. The result contains no secret.
-  - The role P(keyops.lifecycle.certify#role) uses this filter.
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 positional: issuer, hosts, hostvars
 options:
@@ -55,7 +55,6 @@ from ansible.errors import AnsibleFilterError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.crl_renewals import (
     Renewal,
-    choose_leader,
     list_renewals,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
@@ -77,8 +76,21 @@ def crl_renewals(
         raise AnsibleFilterError(f"keyops_keys: {error}") from error
     if hostvars is not None:
         for renewal in renewals:
-            renewal["leader"] = choose_leader(renewal["ca"], hosts, hostvars)
+            renewal["leader"] = _choose_leader(renewal["ca"], hosts, hostvars)
     return renewals
+
+
+def _choose_leader(ca: str, hosts: Sequence[str], hostvars: Mapping[str, Any]) -> str | None:
+    """Return the host that has already undertaken to ask a CA, or else the first one that has listed the CA."""
+    first_user = None
+    for host in hosts:
+        renewals = hostvars[host].get("__keyops_crl_renewals", ())
+        leaders = [renewal["leader"] for renewal in renewals if renewal["ca"] == ca]
+        if host in leaders:
+            return host
+        if leaders and first_user is None:
+            first_user = host
+    return first_user
 
 
 class FilterModule:

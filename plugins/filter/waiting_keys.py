@@ -13,7 +13,7 @@ version_added: 1.1.0
 description:
   - A successor and a staged key have other paths than their item. This filter returns an item with those paths for each
     CSR that waits. Results cannot contain the items themselves, which may have secrets.
-  - The roles P(keyops.lifecycle.provision#role) and P(keyops.lifecycle.rotate#role) use this filter.
+  - No role uses this filter. It remains for the plays that do.
 author: keyops.lifecycle maintainers (@keyops)
 positional: rows, issuer
 options:

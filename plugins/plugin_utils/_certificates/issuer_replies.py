@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Match what the tasks of the role certify have obtained from issuers with the CSRs that wait."""
+"""Match the replies of issuers with the CSRs that wait, for the filters by_issuer, ca_batches and waiting_keys."""
 
 from __future__ import annotations
 

@@ -62,7 +62,7 @@ class Job:
 
 @dataclass
 class WaitingCsrs:
-    """The CSRs that the role certify must submit.
+    """The CSRs that errands must submit.
 
     Attributes:
         items: For each of those CSRs, its item without the issuer, which may have secrets.
@@ -92,7 +92,7 @@ def provision(
     """Run one pass for these deliveries, and return those that are complete. Problems are recorded in ``run``.
 
     Args:
-        issuer_problems: By key, why the role certify has obtained no certificate; None if it has not run yet.
+        issuer_problems: By key, why its errand has obtained no certificate; None before those errands.
         csrs: Receives the CSRs that wait for that role.
     """
     try:

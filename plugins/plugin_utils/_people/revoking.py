@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Track the certificates of people that have yet to be revoked. The role certify asks the issuers."""
+"""Track the certificates of people that have yet to be revoked. _routines/people.py asks the issuers."""
 
 from __future__ import annotations
 

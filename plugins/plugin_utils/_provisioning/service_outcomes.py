@@ -52,7 +52,7 @@ class Action(TypedDict):
 
 
 class Notification(TypedDict):
-    """The state of a notification, which each task of the role services passes to the next."""
+    """The state of a notification, which each call of key_services passes to the next."""
 
     #: The keys of the present round.
     pending: list[Row]

@@ -228,7 +228,7 @@ class Issuer(ABC):
         return False
 
     def find_revoking_module(self) -> str | None:
-        """Return the module that ``revoke_KIND.yml`` of the role certify must run instead of ``revoke``, if any."""
+        """Return the module that _routines/revoke.py must run instead of ``revoke``, if any."""
         return None
 
     def needs_crl_task(self) -> bool:
