@@ -9,8 +9,10 @@
   ansible.builtin.include_tasks: "{{ __keyops_errand.file }}"
   loop: "{{ lookup('keyops.lifecycle._errands', __keyops_routine).includes }}"
   loop_control:
-    loop_var: __keyops_errand
+    loop_var: "__keyops_item_of_{{ __keyops_routine }}"  # a role in the user's tasks has a loop within this one
     label: "{{ __keyops_errand.file }}"
+  vars:
+    __keyops_errand: "{{ lookup('ansible.builtin.vars', '__keyops_item_of_' ~ __keyops_routine) }}"
 
 - name: Take the next step
   ansible.builtin.import_tasks: "{{ role_path }}/tasks/{{ __keyops_routine }}_step.yml"

@@ -29,6 +29,7 @@ class PlayAccess:
         variables: The task's unevaluated variables, which ``templar`` evaluates.
         stat: Runs ``ansible.builtin.stat`` for a path.
         warn: Displays a warning immediately.
+        show: Displays a line immediately.
     """
 
     host: str
@@ -39,6 +40,7 @@ class PlayAccess:
     run_action: RunAction = field(repr=False)
     stat: Callable[[str], TaskResult] = field(repr=False)
     warn: Callable[[str], None] = field(repr=False)
+    show: Callable[[str], None] = field(repr=False)
     _results: list[TaskResult] = field(default_factory=list, repr=False)
 
     def run_module(

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import HostUnreachable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
@@ -88,6 +89,9 @@ def perform(board: Board, number: int, supplies: Supplies) -> None:
     except HostUnreachable as error:
         answers = [Answer(problem=problems.of_error(HostError(str(error))))] * len(errands)
     board.record_answers(number, answers)
+    first = errands[0]
+    if isinstance(first, CaErrand) and any(answer.problem for answer in answers):
+        supplies.play.show(escape_controls(f"Not done: {first.label}. The hosts that need it report the cause."))
 
 
 def record_failure(board: Board, number: int, failed_result: Mapping[str, Any], is_hidden: bool) -> None:

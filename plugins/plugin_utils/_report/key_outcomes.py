@@ -54,6 +54,8 @@ class Outcome:
     #: Whether it names a service that was not notified.
     is_about_service: bool = False
     is_lost: bool = False
+    #: Whether its row names a ``ca_file`` or ``crl_file``, and no key.
+    is_about_file: bool = False
 
 
 def read_outcomes(
@@ -147,7 +149,7 @@ def _list_service_reports(variables: Mapping[str, Any], steps: Sequence[str]) ->
 def _read_trust_files(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Outcome]:
     """Yield each ``ca_file`` and ``crl_file`` that was written."""
     for report in _list_service_reports(variables, steps):
-        yield from (Outcome({"key": path}, "updated") for path in report.get("trust_files", ()))
+        yield from (Outcome({"key": path}, "updated", is_about_file=True) for path in report.get("trust_files", ()))
 
 
 def _read_services(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Outcome]:

@@ -93,7 +93,8 @@ def _count_keys(keys: Keys, undone: bool) -> int:
     """Count the keys for which something was left undone, or else those for which something was done."""
     count = 0
     for (_host, key), outcomes in keys.items():
-        if key and any(outcome.undone == undone and not outcome.is_about_service for outcome in outcomes):
+        of_key = [outcome for outcome in outcomes if not (outcome.is_about_service or outcome.is_about_file)]
+        if key and any(outcome.undone == undone for outcome in of_key):
             count += 1
     return count
 

@@ -392,8 +392,10 @@ def _find_objection(
             "it is older than the ban and may have been stolen too. If it has a certificate, add its ID to "
             "keyops_compromised_keys and run the playbook compromise, which revokes that"
         )
-    if options.algorithm and successor.algorithm not in (None, options.algorithm):
-        return f"its algorithm is {successor.algorithm}, and {options.algorithm} is wanted"
+    # Without the option, an unfinished successor can be completed only with the algorithm of the key in use.
+    wanted = options.algorithm or (host.algorithm if successor.problem else None)
+    if wanted and successor.algorithm not in (None, wanted):
+        return f"its algorithm is {successor.algorithm}, and {wanted} is wanted"
     return None
 
 

@@ -66,6 +66,7 @@ class CallingAction(LifecycleAction):
             run_action=run_action,
             stat=stat,
             warn=self._warn,
+            show=self._show,
         )
 
 

@@ -17,18 +17,6 @@
             __keyops_routine: serve
             __keyops_items: "{{ __keyops_keys }}"
   always:
-    - name: Put the new certificates on the cards
-      keyops.lifecycle.hsm_certificate:
-        keys: "{{ __keyops_on_cards }}"
-        state_dir: "{{ keyops_state_dir | default(omit) }}"
-      vars:
-        __keyops_on_cards: >-
-          {{ keyops_exports | keyops.lifecycle.card_certificates(__keyops_keys, keyops_issuer) | selectattr('key', 'in', keyops_rotation.switched) | list }}
-      when: keyops_exports | length > 0 and __keyops_on_cards | length > 0 and not ansible_check_mode
-
-    - name: Fail for the keys that have a problem
-      keyops.lifecycle._fail:
-        failures: "{{ __keyops_failures }}"
-      vars:
-        __keyops_failures: "{{ [keyops_rotation, __keyops_served] | selectattr('fails_later', 'defined') | list }}"
-      when: __keyops_failures | length > 0
+    - name: Update the cards, and fail for problems
+      ansible.builtin.include_tasks: rotate_end.yml
+      when: keyops_exports | length > 0 or keyops_rotation.fails_later is defined or __keyops_served.fails_later is defined

@@ -10,6 +10,7 @@ import subprocess
 import sys
 
 import pytest
+from faults.outside import key_id
 
 
 @pytest.fixture
@@ -58,3 +59,25 @@ def test_a_first_provision_and_an_idle_rotation_are_short(run_playbook):
     assert first.count("\n") <= 100, first
     assert "changed: [" not in idle
     assert idle.count("\n") <= 70, idle
+
+
+@pytest.mark.full
+def test_the_tasks_for_a_successor_can_include_the_role_certify(run_playbook, tmp_path):
+    run_playbook("provision")
+    ca = {"host": "ca1", "key": f"{tmp_path}/ca1/issuing.key", "certificate": f"{tmp_path}/ca1/issuing.pem"}
+    successor = {name: f"{{{{ keyops_to_certify.{name} }}}}" for name in ("key", "certificate")}
+    successor.update(request={"path": "{{ keyops_to_certify.request }}"}, issuer={"authority": ca})
+    include = {"include_role": {"name": "keyops.lifecycle.certify"}, "vars": {"keyops_certify_keys": [successor]}}
+    (tmp_path / "certify.json").write_text(json.dumps([include]))
+    inventory = json.loads((tmp_path / "hosts.json").read_text())
+    web = inventory["all"]["hosts"]["web1"]
+    web["keyops_keys"][0].update(issuer=False, certificate=f"{tmp_path}/web1/www.pem")
+    web.update(
+        keyops_rotation_certify=f"{tmp_path}/certify.json", keyops_rotate_key_ids=[key_id(tmp_path / "web1/www.key")]
+    )
+    (tmp_path / "hosts.json").write_text(json.dumps(inventory))
+
+    output = run_playbook("rotate")
+
+    assert "1 key(s) changed, 0 unfinished" in output
+    assert "already in use" not in output

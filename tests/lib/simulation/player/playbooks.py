@@ -286,8 +286,8 @@ class _Player:
         """Return the loop variable of each iteration; one empty dictionary for a task without a loop."""
         if "loop" not in task:
             return [{}]
-        name = task.get("loop_control", {}).get("loop_var", "item")
         variables = self._read_variables(host, scope)
+        name = variables.evaluate(task.get("loop_control", {}).get("loop_var", "item"))
         try:
             return [{name: item} for item in variables.evaluate(task["loop"])]
         except jinja2.UndefinedError:

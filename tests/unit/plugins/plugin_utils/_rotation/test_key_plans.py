@@ -146,6 +146,15 @@ def test_only_a_successor_from_after_the_ban_is_used(generated, fresh, step):
     assert plan(host, 8, vault=vault, fresh_key_ids=frozenset({"new"} if fresh else ())).step is step
 
 
+def test_without_the_option_only_a_complete_successor_may_have_another_algorithm():
+    options = replace(OPTIONS, algorithm=None)
+    complete = facts(algorithm="ec-p256", successor=Successor("new", "rsa-2048"))
+    unfinished = facts(algorithm="ec-p256", successor=Successor("new", "rsa-2048", problem="it has no certificate"))
+
+    assert plan(complete, 1, options).step is NextStep.SWITCH
+    assert plan(unfinished, 1, options).step is NextStep.DISCARD
+
+
 def test_a_successor_that_is_banned_or_of_another_algorithm_is_discarded():
     assert plan(facts(successor=Successor("new", "rsa-2048")), 1).step is NextStep.DISCARD
     host = facts(successor=Successor("new", "ec-p256"))

@@ -37,7 +37,7 @@ class Host:
         self.warnings = []
 
     def step(self, resumes, first="private_key"):
-        play = PlayAccess("web1", False, True, None, {}, self._run_action, None, self.warnings.append)
+        play = PlayAccess("web1", False, True, None, {}, self._run_action, None, self.warnings.append, print)
         result = advance(Example, play, {"resumes": resumes, "inputs": {"first": first}})
         running.describe_work("example", "web1", ["web1", "ca1"])
         return result
