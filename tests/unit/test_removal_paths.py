@@ -230,6 +230,7 @@ SAFE = {
         "run": OWN_FORMAT,
     },
     "plugin_utils/_tasks/key_compromise.py": {"_finish_report": OWN_FORMAT},
+    "plugin_utils/_ansible/run_files.py": {"write": STATE},
     "plugin_utils/_letters/armour.py": {"write": OWN_NAME},
     "plugin_utils/_tasks/recovery_agents.py": {
         "_Round._destroy_revisions": "shares of a revision that a new quorum has replaced",

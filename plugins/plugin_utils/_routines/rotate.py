@@ -199,10 +199,17 @@ class Rotate(Routine[Inputs]):
             return []
         return ca_dependants.list_waiting(self._progress["dependants"], self._progress["ca_level"])
 
+    def _has_further_level(self) -> bool:
+        dependants = self._progress.get("dependants", {})
+        return any(dependant["level"] > self._progress["ca_level"] for dependant in dependants.values())
+
     def _rotate_below_cas(self) -> None:
-        while self.run.remember(self._list_keys_below_cas):
+        while self._has_further_level():
             self.run.stage = order.below_cas(self._progress["ca_level"] + 1)
             self.run.wait()
+            # Only now have the CAs above this level made their changes.
+            if not self.run.remember(self._list_keys_below_cas):
+                return
             self._run_pass({"progress": self._progress, "starts_ca_pass": True})
 
     def _switch_shared_keys(self) -> None:

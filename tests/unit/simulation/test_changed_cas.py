@@ -74,7 +74,7 @@ def test_lineages_are_compared(installed, present, change):
 
 
 @pytest.mark.system
-@pytest.mark.parametrize("intermediates", [1, pytest.param(2, marks=pytest.mark.full)])
+@pytest.mark.parametrize("intermediates", [1, 2])
 def test_one_run_follows_a_new_issuer_key_and_certifies_no_key_twice(tmp_path, intermediates):
     site = Hierarchy(tmp_path, intermediates)
     outcome = site.replace(site.cas[1], site.leaves[0])
