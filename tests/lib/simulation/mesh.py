@@ -139,11 +139,15 @@ class Mesh:
         return target
 
     def move_files(self, target: Host) -> None:
-        """Bring the keys, certificates and records that a host awaits, unless it has generated keys meanwhile."""
+        """Bring the files that a host awaits, as certificates.md lists them, unless it has generated keys meanwhile."""
         source = self.awaited_files.pop(target, None)
         if source is None or any(target.keys_dir.glob("*.key")):
             return
         shutil.copytree(source.keys_dir, target.keys_dir, dirs_exist_ok=True)
+        notes = source.disk / "state/certificates"
+        if notes.exists():
+            (target.disk / "state").mkdir(mode=0o700, exist_ok=True)
+            shutil.copytree(notes, target.disk / "state/certificates", dirs_exist_ok=True)
         source.install()
 
     def _declare_ca(self, host: Host, issuer: dict) -> DeclaredCa:
