@@ -255,6 +255,7 @@ class _Update:
         present = {entry.text for entry in plan.content.present}
         crls = _load_crls(entries)
         self._warnings += shared_issuer_names.list_warnings(_load_crls(plan.content.present), crls)
+        self._warnings += shared_issuer_names.list_hidden_revocations(crls)
         for entry, crl in zip(entries, crls):
             if entry.ca_id and entry not in plan.content.former:
                 dates.setdefault(entry.ca_id, crl_sets.read_dates(crl))

@@ -40,10 +40,10 @@ class MutualTlsFleet(NewFleet):
     def read(self, option):
         return Path(self.members[0][option]).read_text()
 
-    def verify(self, certificate=None):
+    def verify(self, certificate=None, *options):
         """Return what OpenSSL reports for a peer's certificate with the first member's files."""
         path = certificate or self.members[1]["certificate"]
         files = ["-CAfile", self.members[0]["ca_file"], "-CRLfile", self.members[0]["crl_file"]]
-        command = ["openssl", "verify", "-crl_check_all", *files, "-untrusted", path, path]
+        command = ["openssl", "verify", "-crl_check_all", *options, *files, "-untrusted", path, path]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         return done.stderr if done.returncode else "OK"

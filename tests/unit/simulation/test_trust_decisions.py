@@ -12,6 +12,7 @@ import pytest
 from issuers.mutual_tls_fleet import MutualTlsFleet
 from issuers.new_fleet import build_issuer
 from plays.story import openssl, run_flow
+from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -166,3 +167,21 @@ def test_an_item_limits_its_file_to_one_ca(fleet):
     assert "Example issuing" in listed and "Serial Number" in listed
     member["crl_ca"]["certificate"] = "/mistyped.pem"
     fleet.run("provision", "crl_ca: no item with purpose ca", limit="web1")
+
+
+@pytest.mark.full
+def test_revocations_that_a_rebuilt_intermediate_hides_from_gnutls_are_reported(fleet, tmp_path, monkeypatch):
+    retired = fleet.add_member("web2", "retired")
+    fleet.run("provision")
+    revoke(fleet.issuing, retired)
+    fleet.run("provision", limit="web1")
+    shutil.rmtree(tmp_path / "ca1")
+    (tmp_path / "ca1").mkdir(mode=0o700)
+    fleet.issuing["lost"] = "replace"
+    later = times.now() + datetime.timedelta(hours=2)
+    monkeypatch.setattr(times, "now", lambda: later)
+
+    outcome = fleet.play(Run("provision", limit="ca1,web1"), **fleet.variables)
+
+    assert "lacks 1 revocation(s) of its former key, so GnuTLS accepts" in outcome.screen
+    assert "certificate revoked" in fleet.verify(retired["certificate"], "-no_check_time")

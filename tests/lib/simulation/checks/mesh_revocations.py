@@ -74,7 +74,7 @@ def check_crls_of_one_name_agree(step: Transition) -> Iterator[str]:
     """Require that a CRL lists all revocations under its issuer's name, because GnuTLS keeps only one for each name.
 
     A CRL that a run signs must have the earlier ones. One in a new ``crl_file`` must have all of that file, unless its
-    key can no longer sign.
+    key can no longer sign. Neither is demanded of a CA whose host lacks the records.
     """
     mesh = step.world.mesh
     if not mesh:
@@ -101,6 +101,8 @@ def _require_revocations(
     """Require that a CRL lists those unexpired certificates with these serial numbers that name its issuer."""
     signer = step.ledger.find_issuer(crl)
     listed = _list_serials([crl])
+    hosts = [copy.host for copy in step.after.copies if copy.key is signer]
+    serials = serials & _list_serials(_list_crls(step.before, hosts) + _list_crls(step.after, hosts))
     for key in step.ledger.keys.values():
         for serial in serials.intersection(key.certificates):
             certificate = key.certificates[serial]
