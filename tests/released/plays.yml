@@ -55,6 +55,15 @@ differences:
       fails_with: "assert (2, 2) == (2, 1)"
       adds: One task starts keyops_result before the first check.
   "d78ad33":
+    - test: "tests/integration/certificates/test_acme_fleet.py::test_issue_repeat_rotate_revoke"
+      fails_with: "assert [1, 1] == [2, 2]"
+      reads: The number of tasks that revoke.
+    - test: "tests/integration/certificates/test_certificates.py::test_a_failing_key_or_issuer_stops_no_other"
+      fails_with: "tasks/waiting.yml"
+      reads: A private task file of the role certify.
+    - test: "tests/unit/roles/test_limit.py::test_every_playbook_has_a_row_and_begins_with_the_check"
+      fails_with: "'people'"
+      adds: The playbook people.
     - test: "tests/unit/roles/test_closing_summary.py::test_every_summary_after_a_failure_has_its_cause"
       fails_with: "assert ([])"
       corrects: A rescue section repeated each failure, so that a host had two fatal lines.

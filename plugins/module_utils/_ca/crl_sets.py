@@ -14,7 +14,7 @@ Each CA is decided by itself: one that breaks a rule keeps the CRLs that the fil
 from __future__ import annotations
 
 import datetime
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
@@ -145,27 +145,18 @@ def select(
 
 
 def select_for_ca(
-    request: TrustRequest, ca: x509.Certificate, present: Sequence[x509.CertificateRevocationList]
+    request: TrustRequest, certificates: Sequence[x509.Certificate], present: Sequence[x509.CertificateRevocationList]
 ) -> Selection:
-    """Return the CRL of one CA that the inventory names."""
-    selected, _of_others = _verify(request["crls"], [ca])
-    if selected:
+    """Return the CRLs of one CA in the order of its certificates, so that the one of its present key is first."""
+    ca = certificates[0]
+    selected, _of_others = _verify(request["crls"], certificates)
+    selected.sort(key=lambda found: certificates.index(found.ca))
+    if selected and selected[0].ca == ca:
         return _replace(selected, present)
     remedy = "Add its file to keyops_crls, or name another CA in crl_ca"
     if trusted_cas.read_key_id(ca) in request["banned"]:
         remedy = f"Its key is banned. {offer('Run rotate to replace it', 'run', playbook='rotate')}"
     return Selection(problems=[f"there is no CRL of {trusted_cas.describe(ca)}. {remedy}"])
-
-
-def has_other_revocations(ca: x509.Certificate, texts: Iterable[str]) -> bool:
-    """Return whether one of these CRLs in PEM lists a serial number that those of the CA lack."""
-    own: set[int] = set()
-    others: set[int] = set()
-    for text in texts:
-        crl = parse(text.encode())[0]
-        serials = own if trusted_cas.has_issued(ca, crl) else others
-        serials.update(_list_serials(crl))
-    return not others <= own
 
 
 def _may_lack_root(request: TrustRequest, ca: x509.Certificate) -> bool:

@@ -1,10 +1,11 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find the revocations that one key of a CA must take over from its other keys with the same subject.
+"""Find the revocations that one key of a CA must take over from its other keys.
 
-GnuTLS keeps only the latest CRL of each issuer name, whichever key has signed it. So each of them lists all. The other
-keys' records are only read, so it does not matter whether those keys are banned or removed.
+GnuTLS keeps only the latest CRL of each issuer name, whichever key has signed it, and etcd compares only serial numbers
+with the first CRL of a file. So each key lists all, even if its name differs. The other keys' records are only read, so
+it does not matter whether those keys are banned or removed.
 """
 
 from __future__ import annotations
@@ -22,11 +23,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_
 def list_sources(
     ca: CertificateAuthority, records: Records, keys: Iterable[CertificateAuthority], warnings: list[str]
 ) -> list[Records]:
-    """Return the records of the other keys that share a subject with this one, and add to ``warnings``.
+    """Return the records of the CA's other keys, and add to ``warnings``.
 
-    ``keys`` has the CA's known keys. One that was lost, or replaced by another tool, is known only from its records.
+    ``keys`` has the CA's known keys. One that was lost, or replaced by another tool, is recognized by its name.
     """
-    short_ids = {key.key_id[:16] for key in keys if key.name_ids & ca.name_ids}
+    short_ids = {key.key_id[:16] for key in keys}
     directory = os.path.dirname(records.path)
     try:
         for short_id in ca_history.list_directory(directory):

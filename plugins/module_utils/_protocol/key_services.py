@@ -157,9 +157,10 @@ class Gap(TypedDict):
 
 
 class SingleCa(TypedDict):
-    """The CA to which an item limits its ``crl_file``. It has a certificate in PEM, or else a gap."""
+    """The CA to which an item limits its ``crl_file``."""
 
-    certificate: str
+    #: In PEM, that of its present key, and then those of its former keys and names. Without any, it has a gap.
+    certificates: list[str]
     gap: Gap | None
 
 

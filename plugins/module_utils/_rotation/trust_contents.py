@@ -32,6 +32,7 @@ class Content:
         awaited: The entries that stay until a CA answers.
         former: The entries that stay if a valid certificate depends on them.
         problems: Why some entries are not up to date, each with its remedy.
+        is_ordered: Whether the order of the entries matters.
     """
 
     present: Sequence[Entry]
@@ -39,6 +40,7 @@ class Content:
     awaited: Sequence[Entry] = ()
     former: Sequence[Entry] = ()
     problems: Sequence[str] = field(default_factory=list)
+    is_ordered: bool = False
 
     def list_kept(self, needed: Collection[str]) -> list[Entry]:
         """Return the former entries of the CAs with these key identifiers."""
@@ -47,7 +49,7 @@ class Content:
     def list_entries(self, needed: Collection[str]) -> list[Entry]:
         """Return all entries of the file. Their order does not depend on which CAs have answered."""
         entries = [*self.current, *self.awaited, *self.list_kept(needed)]
-        if {entry.text for entry in entries} == {entry.text for entry in self.present}:
+        if not self.is_ordered and {entry.text for entry in entries} == {entry.text for entry in self.present}:
             return list(self.present)
         return entries
 
@@ -81,15 +83,15 @@ def plan_crls(
 
 
 def plan_single_crl(
-    request: TrustRequest, present_crls: Sequence[x509.CertificateRevocationList], ca: str, has_gap: bool
+    request: TrustRequest, present_crls: Sequence[x509.CertificateRevocationList], cas: Sequence[str], has_gap: bool
 ) -> Content:
-    """Return the content of a ``crl_file`` for the one CA with this certificate."""
+    """Return the content of a ``crl_file`` for one CA, which has these certificates."""
     present = [trust_entries.of_crl(crl) for crl in present_crls]
     if has_gap:
         return Content(present, current=[], awaited=present)
-    selection = crl_sets.select_for_ca(request, trusted_cas.load([ca])[0], present_crls)
+    selection = crl_sets.select_for_ca(request, trusted_cas.load(cas), present_crls)
     current = [trust_entries.of_crl(crl) for crl in selection.crls]
-    return Content(present, current or present, problems=selection.problems)
+    return Content(present, current or present, problems=selection.problems, is_ordered=True)
 
 
 def _select_former(missing: Sequence[Entry]) -> list[Entry]:

@@ -202,7 +202,7 @@ class _Update:
         if single:
             gap = single["gap"]
             return _Plan(
-                file, old, gap, trust_contents.plan_single_crl(self._request, crls, single["certificate"], bool(gap))
+                file, old, gap, trust_contents.plan_single_crl(self._request, crls, single["certificates"], bool(gap))
             )
 
         own_chains: dict[str, list[x509.Certificate]] = {}
@@ -303,8 +303,10 @@ class _Update:
     def _keep_copy(self, file: _File, old: safe_files.ExistingFile, dropped: Sequence[Entry]) -> None:
         """Name the entries that a file loses, and copy it to where no service looks for roots."""
         names = ", ".join(entry.description for entry in dropped)
-        variable = "keyops_trusted_roots" if file.option == "ca_file" else "keyops_crls"
-        remedy = f"If that is not intended, add it to {variable}"
+        remedy = "If that is not intended, add it to keyops_trusted_roots"
+        if file.option == "crl_file":
+            correction = "remove crl_ca" if file.keys[0].item["crl_ca"] else "add it to keyops_crls"
+            remedy = f"If that is not intended, {correction}"
         if self._task.check_mode:
             self._warnings.append(f"{file.path} would lose {names}. {remedy}")
             return

@@ -15,7 +15,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -111,7 +111,6 @@ class Member:
         for path in dict.fromkeys(path for row in reply.results for path in row["written"]):
             self._host.show(escape_controls(f"{self._host.name}: {path} {verb} updated"))
         warnings = _warn_of_banned_roots(request)
-        warnings += self._warn_of_omitted_revocations(reports)
         warnings += self._record_crls(reply.results)
         result = add_warnings(dict(reply.raw), warnings)
         result["changed_keys"] = [row["key"] for row in reply.results if row["written"]]
@@ -122,18 +121,6 @@ class Member:
         if errors:
             raise HostFailed({**result, **Failure.of_keys(errors).build_result()})
         return result
-
-    def _warn_of_omitted_revocations(self, reports: Mapping[str, ca_reports.CaReport]) -> list[str]:
-        """Warn where ``crl_ca`` leaves out a revocation that only a CA's former key or name lists."""
-        warnings = []
-        for key, name in self._lists.single_names.items():
-            report = reports[name]
-            if report.chains and crl_sets.has_other_revocations(trusted_cas.load(report.chains)[0], report.crls):
-                warnings.append(
-                    f"{key}: its crl_file lacks the revocations under a former name of the CA in crl_ca, so its "
-                    "services still accept those certificates. Have them trust only the CA's present certificate"
-                )
-        return warnings
 
     def _record_crls(self, rows: Sequence[protocol.TrustRow]) -> list[str]:
         """Record for the status which CRLs the host has, and return warnings."""

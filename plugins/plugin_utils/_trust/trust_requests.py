@@ -97,17 +97,16 @@ def build(lists: TrustLists, cas: Sequence[InventoryCa], reports: Mapping[str, C
 def _describe_single_cas(
     lists: TrustLists, cas: Sequence[InventoryCa], reports: Mapping[str, CaReport]
 ) -> dict[str, SingleCa]:
-    described = {key: SingleCa(certificate=text, gap=None) for key, text in lists.single_certificates.items()}
+    described = {key: SingleCa(certificates=[text], gap=None) for key, text in lists.single_certificates.items()}
     by_name = {ca.name: ca for ca in cas}
     for key, name in lists.single_names.items():
         report = reports[name]
         is_unproven = report.is_stored and not _list_roots(by_name[name], cas, reports)
         if report.problem or is_unproven:
-            described[key] = SingleCa(certificate="", gap=_describe_gap([by_name[name]], cas, reports))
+            described[key] = SingleCa(certificates=[], gap=_describe_gap([by_name[name]], cas, reports))
         else:
-            described[key] = SingleCa(
-                certificate=report.chains[0], gap=_predict_new_crl() if report.is_changing else None
-            )
+            certificates = [trusted_cas.encode(ca) for ca in _list_own_certificates(report)]
+            described[key] = SingleCa(certificates=certificates, gap=_predict_new_crl() if report.is_changing else None)
     return described
 
 

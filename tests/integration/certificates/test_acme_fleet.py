@@ -68,5 +68,5 @@ def test_issue_repeat_rotate_revoke(tmp_path: Path) -> None:
         play = write_revocation(tmp_path, issuer, {"keyCompromise": first[:1], "cessationOfOperation": first[1:]})
         printed = fleet.play(play, play)
         assert printed.count("ROWS revoked revoked") == 2
-        assert list_changes(printed) == [2, 2], "the recap adds up, so the second play changed nothing"
+        assert list_changes(printed) == [1, 1], "the recap adds up, so the second play changed nothing"
         assert [pebble.read_revocation(pem) for pem in first + second] == [1, 5, None, None]

@@ -9,6 +9,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from faults.outside import key_id
 from issuers.mutual_tls_fleet import MutualTlsFleet
 from issuers.new_fleet import build_issuer
 from plays.story import openssl, run_flow
@@ -185,3 +186,19 @@ def test_revocations_that_a_rebuilt_intermediate_hides_from_gnutls_are_reported(
 
     assert "lacks 1 revocation(s) of its former key, so GnuTLS accepts" in outcome.screen
     assert "certificate revoked" in fleet.verify(retired["certificate"], "-no_check_time")
+
+
+@pytest.mark.full
+def test_the_first_crl_of_a_limited_file_keeps_the_revocations_of_a_former_name(fleet):
+    member = fleet.members[0]
+    member["crl_ca"] = {"host": "ca1", "certificate": fleet.issuing["certificate"]}
+    fleet.issuing["names"] = ["Issuing {key_id}"]
+    fleet.run("provision")
+    stolen, _outcome = report_theft(fleet)
+    serial = openssl("x509", "-in", stolen, "-noout", "-serial").decode().strip().removeprefix("serial=")
+
+    fleet.run("rotate", keyops_rotate_key_ids=[key_id(fleet.issuing["key"])])
+
+    first = openssl("crl", "-in", member["crl_file"], "-noout", "-text").decode()
+    assert key_id(fleet.issuing["key"])[:16] in first and serial in first
+    assert fleet.read("crl_file").count("BEGIN") == 2
