@@ -55,6 +55,9 @@ differences:
       fails_with: "assert (2, 2) == (2, 1)"
       adds: One task starts keyops_result before the first check.
   "d78ad33":
+    - test: "tests/integration/plays/test_outcomes.py::test_a_host_that_fails_halfway_shows_its_changes"
+      fails_with: "mail1: FAILED"
+      reads: The summary as a JSON list.
     - test: "tests/integration/certificates/test_acme_fleet.py::test_issue_repeat_rotate_revoke"
       fails_with: "assert [1, 1] == [2, 2]"
       reads: The number of tasks that revoke.
