@@ -18,7 +18,8 @@
         minimum_threshold: "{{ keyops_minimum_threshold }}"
         on_refusal: "{{ keyops_on_refusal }}"
       tokens: "{{ keyops_tokens }}"
-      exports: "{{ keyops_exports | keyops.lifecycle.exported_keys if keyops_exports | default([]) and keyops_remove_delivered | default(true) | bool else [] }}"
+      exports: >-
+        {{ keyops_exports | keyops.lifecycle.exported_keys if keyops_exports | default([]) and keyops_remove_delivered | default(true) | bool else [] }}
       settling_time: "{{ keyops_settling_time | default(omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

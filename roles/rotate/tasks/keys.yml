@@ -23,4 +23,6 @@
 
 - name: Update the roots, CRLs and cards, and fail for problems
   ansible.builtin.include_tasks: rotate_rest.yml
-  when: keyops_rotation.has_trust_files is defined or keyops_rotation.fails_later is defined or (keyops_exports | length > 0 and keyops_rotation.switched | default([]) != [])
+  when: >-
+    keyops_rotation.has_trust_files is defined or keyops_rotation.fails_later is defined
+    or (keyops_exports | length > 0 and keyops_rotation.switched | default([]) != [])
