@@ -55,6 +55,12 @@ differences:
       fails_with: "assert (2, 2) == (2, 1)"
       adds: One task starts keyops_result before the first check.
   "d78ad33":
+    - test: "tests/integration/tokens/test_token_life.py::test_the_same_playbooks_on_each_kind_of_token[softhsm]"
+      fails_with: "assert 4 == 3"
+      adds: An issued card also gets the certificate of its CA.
+    - test: "tests/integration/tokens/test_token_life.py::test_the_same_playbooks_on_each_kind_of_token[myeid]"
+      fails_with: "== {'agree', 'mail', 'sign'}"
+      adds: An issued card also gets the certificate of its CA.
     - test: "tests/integration/plays/test_outcomes.py::test_a_host_that_fails_halfway_shows_its_changes"
       fails_with: "mail1: FAILED"
       reads: The summary as a JSON list.

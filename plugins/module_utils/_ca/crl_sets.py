@@ -56,10 +56,15 @@ class _Verified:
 
 @dataclass
 class Selection:
-    """The CRLs for a file, and why some are not the current ones."""
+    """The CRLs for a file, and why some are not the current ones.
+
+    Attributes:
+        lasting_problems: Those of the problems that no new CRL of a declared CA would solve.
+    """
 
     crls: list[x509.CertificateRevocationList] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
+    lasting_problems: list[str] = field(default_factory=list)
 
 
 def parse(content: bytes) -> list[x509.CertificateRevocationList]:
@@ -113,6 +118,7 @@ def select(
     cas = trusted_cas.load(request["cas"])
     # Even without its root, a CA is known to be trusted if the file has a CRL with its signature.
     known = [ca for ca in cas if _may_lack_root(request, ca) and trusted_cas.is_proven(ca, present)]
+    reported = list(cas)
     signers = list(cas)
     for key_id, chain in own_chains.items():
         signers += chain
@@ -134,7 +140,10 @@ def select(
     usable_cas = [ca for ca in cas if _is_usable(ca, request["banned"], selected)]
     for ca in trusted_cas.list_under(usable_roots, usable_cas):  # 2
         if not any(trusted_cas.has_issued(ca, found.crl) for found in selected):
-            selection.problems.append(_explain_missing_crl(ca, own_chains))
+            problem = _explain_missing_crl(ca, own_chains)
+            selection.problems.append(problem)
+            if ca not in roots and ca not in reported:
+                selection.lasting_problems.append(problem)
             selection.crls += [crl for crl in present if trusted_cas.has_issued(ca, crl) and crl not in selection.crls]
     if not (selected or selection.problems):
         renew = offer("Renew or replace the root with rotate", "run", playbook="rotate")

@@ -154,6 +154,8 @@ class Gap(TypedDict):
     can_wait: bool
     #: Whether only check mode has left the gap, because it creates no CA and signs no CRL.
     is_predicted: bool
+    #: Whether all CAs have answered, and only their due CRLs are not signed.
+    is_unsigned: bool
 
 
 class SingleCa(TypedDict):

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, trust_entries, trusted_cas
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.trust_entries import Entry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import TrustRequest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import Gap, TrustRequest
 
 if TYPE_CHECKING:
     from cryptography import x509
@@ -70,11 +70,14 @@ def plan_crls(
     present_crls: Sequence[x509.CertificateRevocationList],
     own_chains: Mapping[str, Sequence[x509.Certificate]],
     replaced: Collection[str],
-    has_gap: bool,
+    gap: Gap | None,
 ) -> Content:
     """Return the content of a ``crl_file`` for all CAs. The other arguments are those of ``crl_sets.select``."""
+    has_gap = gap is not None and not gap["is_unsigned"]
     selection = crl_sets.select(request, own_chains, present_crls, replaced, has_gap)
     present = [trust_entries.of_crl(crl) for crl in present_crls]
+    if gap and gap["is_predicted"]:
+        return Content(present, current=[], awaited=present, problems=selection.lasting_problems)
     current = [trust_entries.of_crl(crl) for crl in selection.crls]
     missing = trust_entries.list_missing(present, current)
     if has_gap or not current:

@@ -210,13 +210,14 @@ class _Update:
             chain = own_chains.setdefault(key.key_id or "", [])
             chain.extend(map(x509_loading.load_certificate, key.ders[1:]))
         replaced = [key.key_id for key in file.keys if key.key_id and key.item["key"] in self._request["replaced_keys"]]
-        return _Plan(file, old, gap, trust_contents.plan_crls(self._request, crls, own_chains, replaced, bool(gap)))
+        return _Plan(file, old, gap, trust_contents.plan_crls(self._request, crls, own_chains, replaced, gap))
 
     def _update_file(self, plan: _Plan) -> None:
         file = plan.file
         content = plan.content
         if plan.gap and plan.gap["is_predicted"]:
             self._report_change(file, plan.old, "(known once the CA has signed)\n")
+            self._report_problems(plan)
             return
         if plan.old is None and not self._task.check_mode and not any(key.key_id for key in file.keys):
             self._warnings.append(f"{file.path} is not written until its key exists")
@@ -231,14 +232,17 @@ class _Update:
                 f"{file.path} keeps {entry.description}, which its CA no longer reports, because valid certificates "
                 "depend on it. Run rotate to replace those; to drop it now, remove the file"
             )
-        for problem in content.problems:
-            self._fail(file, {"class": StateError.__name__, "message": problem})
+        self._report_problems(plan)
         if plan.gap and self._can_wait(plan, plan.gap):
             self._warnings.append(f"{file.path} was not brought up to date for {plan.gap['error']['message']}")
         elif plan.gap:
             self._fail(file, plan.gap["error"])
         if file.option == "crl_file" and entries:
             self._examine_crls(plan, entries)
+
+    def _report_problems(self, plan: _Plan) -> None:
+        for problem in plan.content.problems:
+            self._fail(plan.file, {"class": StateError.__name__, "message": problem})
 
     def _can_wait(self, plan: _Plan, gap: protocol.Gap) -> bool:
         """Return whether the services can work with what the file has of a gap's CAs, until a later run."""

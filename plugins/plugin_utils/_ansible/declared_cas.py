@@ -121,18 +121,14 @@ class DeclaredCas:
             remedy = offer(f"Set issuer.authority.host: {host}", "correct")
             return f"its item is on {host}, but the issuer looks for it on the controller. {remedy}"
 
+        first = offer(f"Run provision for {host} first", "run", playbook="provision")
         play_hosts = list(self._variables.get("ansible_play_hosts_all", ()))
         if host not in play_hosts:
-            return (
-                f"its item is on {host}, which is not in this run. Run provision for {host} first, or add that host "
-                "to keyops_hosts and --limit"
-            )
+            alternative = "add that host to keyops_hosts and --limit"
+            return f"its item is on {host}, which is not in this run. {first}, or {alternative}"
         batch = self._variables.get("ansible_play_batch") or [self._own_host]
         if host not in batch and host in play_hosts[play_hosts.index(batch[-1]) :]:
-            return (
-                f"its item is on {host}, which is in a later batch. Run provision for {host} first, or run it without "
-                "keyops_serial"
-            )
+            return f"its item is on {host}, which is in a later batch. {first}, or run it without keyops_serial"
         return None
 
     def explain_missing(self, address: CaAddress) -> str | None:

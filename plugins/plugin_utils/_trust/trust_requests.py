@@ -117,12 +117,18 @@ def _describe_gap(silent: Sequence[InventoryCa], cas: Sequence[InventoryCa], rep
         error={"class": problems[0]["class"], "message": message},
         can_wait=all(problem["class"] == HostError.__name__ for problem in problems),
         is_predicted=all(reports[ca.name].is_predicted for ca in silent),
+        is_unsigned=False,
     )
 
 
 def _predict_new_crl() -> Gap:
     """Return the gap that check mode leaves where a real run would sign a CRL."""
-    return Gap(error={"class": StateError.__name__, "message": "a CRL is due"}, can_wait=False, is_predicted=True)
+    return Gap(
+        error={"class": StateError.__name__, "message": "a CRL is due"},
+        can_wait=False,
+        is_predicted=True,
+        is_unsigned=True,
+    )
 
 
 def _list_lineage(ca: InventoryCa, cas: Sequence[InventoryCa]) -> list[InventoryCa]:

@@ -62,6 +62,11 @@ class Life:
         return done.stdout
 
 
+def list_keys(token: TokenHost) -> dict:
+    """Return a token's keys by label. A card lists the certificate of their CA as a public key too."""
+    return {label: ids for label, ids in token.seen().items() if not label.startswith("CA ")}
+
+
 @contextmanager
 def softhsm(folder: Path) -> Iterator[Life]:
     hosts = [token_host.softhsm(folder / name, label) for name, label in TOKENS]
@@ -87,7 +92,7 @@ def test_the_same_playbooks_on_each_kind_of_token(kind: Callable, tmp_path: Path
     story.openssl(*made, "-addext", "keyUsage=critical,keyCertSign", "-keyout", authority[0], "-out", authority[1])
     with kind(tmp_path) as life:
         life.play(life.first, str(PLAYS / "issue.yml"))
-        before = life.first.seen()
+        before = list_keys(life.first)
         assert set(before) == {"mail", "sign", "agree"}
         check_uses(life.first, tmp_path)
         (receipt,) = (tmp_path / "receipts").iterdir()
@@ -95,7 +100,7 @@ def test_the_same_playbooks_on_each_kind_of_token(kind: Callable, tmp_path: Path
         assert ("not archived" in receipt.read_text()) == (not life.gives_out)
 
         life.play(life.second, str(PLAYS / "replace.yml"))
-        recovered = life.second.seen()
+        recovered = list_keys(life.second)
         assert set(recovered) == set(before)
         kept = [label for label in before if recovered[label] == before[label]]
         assert sorted(kept) == (["agree", "mail"] if life.gives_out else ["mail"])  # and never the one that signs
@@ -104,7 +109,7 @@ def test_the_same_playbooks_on_each_kind_of_token(kind: Callable, tmp_path: Path
         order = {"keyops_rotate_before": times.format_time(times.now())}
         again = ["keyops.lifecycle.rotate", "keyops.lifecycle.issue_cards"]
         life.play(life.second, *again, **order)
-        rotated = life.second.seen()
+        rotated = list_keys(life.second)
         old = recovered["agree"]["Private"]
         assert set(rotated) == {"mail", "sign", "agree", f"agree.{old[:16]}"}
         assert rotated[f"agree.{old[:16]}"] == recovered["agree"] and rotated["mail"] == recovered["mail"]
@@ -113,7 +118,7 @@ def test_the_same_playbooks_on_each_kind_of_token(kind: Callable, tmp_path: Path
 
         recap = [line for line in life.play(life.second, *again, **order).splitlines() if " ok=" in line]
         assert recap and all(" changed=0 " in line for line in recap), recap
-        assert life.second.seen() == rotated
+        assert list_keys(life.second) == rotated
 
 
 def check_uses(token: TokenHost, folder: Path) -> None:
