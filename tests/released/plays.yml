@@ -3,8 +3,9 @@
 ---
 last_release: "d78ad33"
 
-# The private variables that a scenario reads, and that have another name today.
-private_variables:
+# The private variables and the tasks that a test names, and what takes their place today.
+private_names:
+  "TASK [Record the failure]": "TASK [Summarize"
   __keyops_initialized_tokens: __keyops_provisioned.tokens
 
 # By release, the tests and scenarios that must fail, because they expect a wrong result or allow no addition.

@@ -49,9 +49,9 @@ def write_files(commit: str, tree: Path) -> None:
     agent_command.symlink_to(CHECKOUT / "tests/tools/keyops-agent")
 
 
-def rename_private_variables(tree: Path, names: dict[str, str]) -> None:
-    """Make the release's scenarios read today's private variables, which are outside the promise to users."""
-    for path in tree.glob("molecule/**/*.yml"):
+def replace_private_names(tree: Path, names: dict[str, str]) -> None:
+    """Make the release's tests use today's private variables and task names, which are outside the promise to users."""
+    for path in [*tree.glob("molecule/**/*.yml"), *tree.glob("tests/integration/**/test_*.py")]:
         text = path.read_text()
         for old, new in names.items():
             text = text.replace(old, new)

@@ -171,7 +171,7 @@ def main() -> int:
     tree = CHECKOUT / ".build/plays" / commit
     release_tree.stop_hosts(tree)
     release_tree.write_files(commit, tree)
-    release_tree.rename_private_variables(tree, settings["private_variables"])
+    release_tree.replace_private_names(tree, settings["private_names"])
 
     names = options.only or settings["tests"]
     available = list_parts(tree, names)
