@@ -371,7 +371,7 @@ def _load_crls(entries: Sequence[Entry]) -> list[x509.CertificateRevocationList]
 def _describe_former_entries(plans: Sequence[_Plan]) -> list[protocol.FormerEntry]:
     described = []
     for plan in plans:
-        own_ids = set()
+        own_ids: set[str] = set()
         for key in plan.file.keys if plan.content.former else ():
             own_ids.update(trusted_cas.read_issuer_identifier(x509_loading.load_certificate(der)) for der in key.ders)
         for entry in plan.content.former:

@@ -126,7 +126,7 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
     observed.set_found(state.inspections.rows[key]["key_id"])
     observed.ahead = state.params["ahead"]
     observed.has_services = key in state.items.served
-    if not state.items.served.get(key, {}).get("crl_file"):
+    if not (observed.has_services and state.items.served[key]["crl_file"]):
         observed.crls = {}
     if state.inspections.rows[key]["is_restored"]:
         observed.set_rolled_back()
