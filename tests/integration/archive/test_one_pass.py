@@ -124,7 +124,7 @@ def test_tasks_calls_and_lines_of_each_host(fleet):
         assert again.calls == dict.fromkeys(fleet.hosts, 1)
         assert [(again.count(name, "ok"), again.count(name, "skipping")) for name in fleet.hosts] == [(1, 1)] * 4
         checks = re.findall(r"in the inventory\].*\n(?:\[WARNING.*\n)*((?:\w.*\n)+)", again.text)
-        assert checks == ["ok: [plain]\n", f"{'skipping' if strict else 'ok'}: [plain]\n"]
+        assert checks == ["ok: [plain]\n"]
         assert len([line for line in again.text.splitlines() if re.search(r"\bissuer\b", line)]) == 3
 
     sent = (fleet.folder / "issuer.sent").read_text()
@@ -141,7 +141,7 @@ def test_a_rotation_is_the_same_pass(fleet):
     idle = fleet.run("keyops.lifecycle.rotate", keyops_rotate_ahead="1d")
     assert (idle.status, idle.calls) == (0, {"web": 1, "policy": 1, "served": 3}), idle.text
     counts = [(idle.count(name, "ok"), idle.count(name, "skipping")) for name in ("web", "policy")]
-    assert counts == [(1, 2)] * 2  # the includes before and after the replies of CAs on hosts are skipped
+    assert counts == [(1, 3)] * 2  # the task for CAs on hosts and the two includes after it are skipped
     assert (fleet.folder / "served/fullchain.pem").exists()
     old = key_id(fleet.folder / "web/mail.key")
     only = {"keyops_rotate_only": f"{fleet.folder}/web/login.key", "keyops_rotate_key_ids": old}  # as -e gives them
