@@ -74,6 +74,15 @@ def _softhsm_without_tokens(tmp_path_factory: pytest.TempPathFactory) -> None:
     os.environ["SOFTHSM2_CONF"] = str(directory / "softhsm2.conf")
 
 
+@pytest.fixture(autouse=True, scope="module")
+def _unload_token_libraries() -> Iterator[None]:
+    """Leave no PKCS#11 library loaded for the next file, whose forked processes could not use it."""
+    yield
+    pkcs11 = sys.modules.get("pkcs11")
+    for path in list(getattr(pkcs11, "_loaded", ())):
+        pkcs11.unload(path)
+
+
 def pytest_collection_finish() -> None:
     """Look for garbage seldom, and not among the tests themselves: that took a twentieth of the time."""
     gc.freeze()

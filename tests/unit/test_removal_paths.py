@@ -118,7 +118,7 @@ SAFE = {
     "module_utils/_certification/certificate_restore.py": {"restore": "only certificates; a shared file keeps its key"},
     "module_utils/_certification/uninstalled_certificates.py": {"remove": STATE, "store": STATE},
     "module_utils/_certification/certificate_copies.py": {"write": NO_KEY},
-    "module_utils/_rotation/trust_files.py": {"_Update._write": NO_KEY},
+    "module_utils/_rotation/trust_files.py": {"_Update._write": NO_KEY, "_Update._keep_copy": STATE},
     "module_utils/_rotation/served_notes.py": {"_write_file": STATE},
     "module_utils/_rotation/new_keys.py": {"publish": "refuses a destination that exists"},
     "module_utils/_certification/refused_certificates.py": {"remove_note": STATE, "store": STATE},

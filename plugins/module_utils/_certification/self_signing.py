@@ -79,8 +79,8 @@ def issue(
     if content.certificate_authority and current_der:
         current = x509_loading.load_certificate(current_der)
         with x509_loading.translate_errors():
-            if _is_ca(current):
-                subject = _keep_subject(current.subject, subject)
+            if is_ca(current):
+                subject = keep_subject(current.subject, subject)
                 with_serial = _find_identifier_with_serial(current)
                 extensions.update(_read_lasting_extensions(current, content))
 
@@ -140,12 +140,13 @@ def _find_identifier_with_serial(root: x509.Certificate) -> x509.AuthorityKeyIde
     return None
 
 
-def _is_ca(certificate: x509.Certificate) -> bool:
+def is_ca(certificate: x509.Certificate) -> bool:
+    """Return whether a certificate's basic constraints make it a CA."""
     values = [extension.value for extension in certificate.extensions]
     return any(isinstance(value, x509.BasicConstraints) and value.ca for value in values)
 
 
-def _keep_subject(current: x509.Name, requested: x509.Name) -> x509.Name:
+def keep_subject(current: x509.Name, requested: x509.Name) -> x509.Name:
     """Return a root's subject with its present string types; raise IssuerRefused if another one is requested."""
     if current != requested:
         remedy = offer(f"Set request.subject to {escape_controls(current.rfc4514_string())}", "correct")

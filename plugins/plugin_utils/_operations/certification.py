@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     BannedRefused,
+    CertificateRefused,
     FormatError,
     KeyExists,
     KeyopsError,
@@ -344,6 +345,8 @@ def _check_issuers(job: Certification, plans: Sequence[CertificatePlan]) -> list
             orders.append(order)
             outcomes.append(_check_issuer(job, *order))
         failure, warnings = outcomes[orders.index(order)]
+        if job.host.check_mode and failure is None:
+            failure = _predict_refused_renewal(plan)
         checked.append(replace(plan, reply=failure, warnings=plan.warnings + tuple(warnings)))
     return checked
 
@@ -359,6 +362,20 @@ def _check_issuer(
         return None, issuer.check_signing_key(host.policy, host.playbook_dir, is_first=not is_renewal)
     except KeyopsError as error:
         return issuing.IssuerReply(error=str(error), error_class=type(error).__name__), []
+
+
+def _predict_refused_renewal(plan: CertificatePlan) -> issuing.IssuerReply | None:
+    """Return the failed reply of an issuer that would not replace the key's certificate as it is requested."""
+    current = plan.current_certificate
+    if plan.csr is None or current is None or current.facts.key_id != plan.csr.content.key_id:
+        return None
+    try:
+        registry.load(plan.issuer).check_renewal(current.chain[0], plan.csr.content)
+    except CertificateRefused:  # the library cannot read the certificate, so only a real run can tell
+        return None
+    except KeyopsError as error:
+        return issuing.IssuerReply(error=str(error), error_class=type(error).__name__)
+    return None
 
 
 def _call_issuers(plans: Sequence[CertificatePlan], context: IssuerContext) -> list[CertificatePlan]:

@@ -11,7 +11,7 @@ from issuers.new_fleet import NewFleet, build_issuer
 from key_files.post_quantum_files import compute_key_id
 from simulation.player.runs import Run
 
-from ansible_collections.keyops.lifecycle.plugins.action import rotated_keys
+from ansible_collections.keyops.lifecycle.plugins.action import _rotate
 
 pytestmark = pytest.mark.system
 
@@ -37,7 +37,7 @@ class Site(NewFleet):
 @pytest.fixture(name="site")
 def _site(tmp_path, monkeypatch):
     site = Site(tmp_path)
-    run = rotated_keys.ActionModule.run
+    run = _rotate.ActionModule.run
 
     def record(action, tmp=None, task_vars=None):
         result = run(action, tmp, task_vars)
@@ -45,7 +45,7 @@ def _site(tmp_path, monkeypatch):
             site.results.append(result)
         return result
 
-    monkeypatch.setattr(rotated_keys.ActionModule, "run", record)
+    monkeypatch.setattr(_rotate.ActionModule, "run", record)
     site.succeed("provision")
     return site
 

@@ -16,7 +16,7 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
@@ -26,9 +26,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_or
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import Subject
+
+if TYPE_CHECKING:
+    from cryptography import x509
 
 _OPTION_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,39}")
 
@@ -277,6 +281,10 @@ class Issuer(ABC):
     def predict_warnings(self, playbook_dir: str) -> list[str]:
         """Return the warnings that ``issue`` would cause, for check mode. ``check`` has passed."""
         return []
+
+    def check_renewal(self, current: x509.Certificate, requested: Content) -> None:
+        """Raise the KeyopsError with which ``issue`` would refuse to renew a key's certificate, for check mode."""
+        return
 
     def renew_crl(self, context: CrlContext) -> list[str]:
         """Sign the CRLs that are due, if this collection keeps the CA's, and return their paths."""

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import compute_validity
@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_cer
     SELF_SIGN,
     SelfSigningRequest,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_checks
@@ -31,6 +32,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     Order,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
+
+if TYPE_CHECKING:
+    from cryptography import x509
 
 _DEFAULT_DAYS = 365
 #: Ten years, with their leap days.
@@ -60,6 +64,10 @@ class SelfSignedIssuer(Issuer):
 
     def check_settings(self, context: CheckContext) -> None:
         self.check(context)
+
+    def check_renewal(self, current: x509.Certificate, requested: Content) -> None:
+        if requested.certificate_authority and self_signing.is_ca(current):
+            self_signing.keep_subject(current.subject, requested.subject)
 
     def issue(self, orders: Sequence[Order], context: IssuerContext) -> TaskResult:
         requests = []

@@ -343,7 +343,9 @@ class _Player:
         result = {"changed": False, **modules.run(call)}
         self._output += [f"{host} {name} (within {action})" for name in call.nested]
         self._output.append(f"{host} {action} {json.dumps(result)}")
-        self._outcome.screen += json.dumps([result.get(name) for name in ("msg", "warnings", "displayed")])
+        displayed = result.get("displayed")
+        message = None if result.get("msg") in (displayed or ()) else result.get("msg")  # a report is shown once
+        self._outcome.screen += json.dumps([message, result.get("warnings"), displayed])
         for remedy in result.get("remedies", ()):
             if {**remedy, "from": host} not in self._outcome.remedies:
                 self._outcome.remedies.append({**remedy, "from": host})
