@@ -344,7 +344,9 @@ class _Player:
         self._output += [f"{host} {name} (within {action})" for name in call.nested]
         self._output.append(f"{host} {action} {json.dumps(result)}")
         displayed = result.get("displayed")
-        message = None if result.get("msg") in (displayed or ()) else result.get("msg")  # a report is shown once
+        message = result.get("msg")
+        if isinstance(message, list) and "\n".join(map(str, message)) in (displayed or ()):
+            message = None  # Ansible does not show the result of a task that has displayed its report
         self._outcome.screen += json.dumps([message, result.get("warnings"), displayed])
         for remedy in result.get("remedies", ()):
             if {**remedy, "from": host} not in self._outcome.remedies:
