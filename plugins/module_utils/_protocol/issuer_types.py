@@ -43,6 +43,10 @@ class _OptionalIssued(TypedDict, total=False):
     issued_by: str | None
     #: Present only if this CSR failed.
     error: str
+    #: The CA's reference for a request that it holds, such as its number. A later order has it as ``reference``.
+    pending: str
+    #: Whether the CA has denied the request for the reason in ``error``. It is then not submitted again.
+    is_denied: bool
 
 
 class IssuedRow(_OptionalIssued):

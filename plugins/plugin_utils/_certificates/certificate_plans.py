@@ -124,7 +124,13 @@ class CertificatePlan:
         """
         csr_pem = self.csr.pem if self.csr else ""
         usage = self.csr.usage if self.csr else self.item["usage"]
-        return Order(request=csr_pem, replaces=self.item["replaces"], usage=usage, certificate=self.item["certificate"])
+        return Order(
+            request=csr_pem,
+            replaces=self.item["replaces"],
+            usage=usage,
+            certificate=self.item["certificate"],
+            reference="",
+        )
 
 
 def build_plan(

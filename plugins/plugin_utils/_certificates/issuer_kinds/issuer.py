@@ -42,6 +42,8 @@ class Order(OrderItem):
 
     usage: str | None
     certificate: str
+    #: If not empty, the CA holds this CSR under this reference: the issuer asks for the result, and submits nothing.
+    reference: str
 
 
 @dataclass(frozen=True)
