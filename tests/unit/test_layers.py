@@ -424,7 +424,7 @@ PLAIN_READS = {
     "engine_mounts.read": {"_certificates"},
     "fresh_successors.find": {"_rotation"},
     "handover_notes.read": {"_membership"},
-    "issuer_notes.read": {"_rotation"},
+    "issuer_notes.read": {"_rotation", "issuer_kinds"},
     "managed_keys.find_undeclared": {"_rotation"},
     # The status and the audit show the sightings.
     "observed_cas.read_all": {"_status"},

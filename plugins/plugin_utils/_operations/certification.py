@@ -409,8 +409,10 @@ def _record_issued_certificates(host: ManagedHost, plans: Sequence[CertificatePl
         known = key_notes.parse_certificate(host.name, certificate.facts.der)
         if known is not None:
             known_certificates.append(known)
-        if plan.new_certificate and plan.item["issuer_id"] and plan.csr and plan.csr.usage in NONSIGNING:
-            issuer_ids[certificate.facts.der] = plan.item["issuer_id"]
+        issuer_id = plan.item["issuer_id"]
+        is_nonsigning = plan.csr is not None and plan.csr.usage in NONSIGNING
+        if plan.new_certificate and issuer_id and (is_nonsigning or registry.relies_on_notes(issuer_id)):
+            issuer_ids[certificate.facts.der] = issuer_id
         chains.append(_list_delivered_chain(plan))
     are_new = all(plan.refused_certificate is None for plan in plans)  # a refused one is found again by each run
     key_notes.add_certificates(host.vault, known_certificates, are_new)

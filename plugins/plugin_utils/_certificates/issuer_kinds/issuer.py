@@ -14,7 +14,7 @@ import datetime
 import difflib
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -30,6 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profil
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import Subject
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import issuer_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 if TYPE_CHECKING:
     from cryptography import x509
@@ -154,6 +156,8 @@ class Issuer(ABC):
     has_own_records: ClassVar[bool] = False
     #: Whether the CA certifies keys that cannot sign. It gets their CSRs only once they have answered a challenge.
     relies_on_challenge: ClassVar[bool] = False
+    #: Whether only the vault's notes show which certificates are this issuer's. See ``select_noted``.
+    relies_on_notes: ClassVar[bool] = False
 
     def __init__(self, settings: Any) -> None:
         self.settings = settings
@@ -239,6 +243,13 @@ class Issuer(ABC):
     def find_revoking_module(self) -> str | None:
         """Return the module that _routines/revoke.py must run instead of ``revoke``, if any."""
         return None
+
+    def select_noted(self, certificates: Iterable[bytes], vault: Vault | None) -> set[bytes]:
+        """Return the DER certificates that the vault notes as ordered from this issuer. See ``relies_on_notes``."""
+        if vault is None:
+            return set()
+        issuer_ids = issuer_notes.read(vault, certificates)
+        return {certificate for certificate, issuer_id in issuer_ids.items() if issuer_id == self.identify()}
 
     def needs_crl_task(self) -> bool:
         """Return whether only an Ansible task can renew the CA's CRL, instead of ``renew_crl``."""

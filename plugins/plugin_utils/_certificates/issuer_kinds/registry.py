@@ -56,3 +56,9 @@ def load(option: object, key: str = "") -> Issuer:
         raise OptionError(f"{prefix}: {expected}")
     ((kind, settings),) = option.items()
     return KINDS[kind](settings)
+
+
+def relies_on_notes(issuer_id: str) -> bool:
+    """Return whether the vault must note every certificate of the issuer with this identifier."""
+    kind = issuer_id.partition(" ")[0]
+    return kind in KINDS and KINDS[kind].relies_on_notes

@@ -30,6 +30,7 @@ class TasksIssuer(Issuer):
     kind = "tasks"
     options: ClassVar[ArgumentSpec] = {}
     replies_in_files = True
+    relies_on_notes = True
 
     def validate(self, key: str) -> None:
         if not isinstance(self.settings, str) or not self.settings.startswith("/"):

@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Note in the vault which issuer each certificate of a decryption key was ordered from.
+"""Note in the vault which issuer a certificate was ordered from.
 
-A host knows that only of the certificates that were installed on it. One that was recovered or copied with its key
-would otherwise stay when the inventory's issuer changes. A false note can only cause one renewal.
+- A decryption key's certificate has a note. A host knows the issuer only of the certificates that were installed on it,
+  so one that was recovered or copied with its key would otherwise stay when the inventory's issuer changes.
+- So has each certificate of an issuer that cannot recognize its own. Only those with its note are revoked through it.
 """
 
 from __future__ import annotations
