@@ -54,7 +54,8 @@ def collection(tmp_path: Path) -> Path:
 def test_the_image_gets_what_the_collection_needs(collection: Path) -> None:
     needs = yaml.safe_load(builder("introspect", collection, folder=collection))
     libraries = {re.split("[ ;]", item)[0] for item in needs["python"]}
-    assert {library.split(">")[0] for library in libraries} == {"cryptography", "pycryptodomex", "hvac", "acme"}
+    names = {library.split(">")[0] for library in libraries}
+    assert names == {"cryptography", "pycryptodomex", "hvac", "acme", "requests-ntlm"}
     assert (ROOT / "requirements-acme.txt").read_text().splitlines()[-1] in libraries
     assert {item.split()[0] for item in needs["system"]} == {"openssh-client", "openssh-clients"}
 

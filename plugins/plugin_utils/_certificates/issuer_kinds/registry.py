@@ -13,6 +13,7 @@ from collections.abc import Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.acme_issuer import AcmeIssuer
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.adcs_issuer import AdcsIssuer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
     AuthorityIssuer,
 )
@@ -34,6 +35,7 @@ KINDS: dict[str, type[Issuer]] = {
     AuthorityIssuer.kind: AuthorityIssuer,
     TasksIssuer.kind: TasksIssuer,
     SelfSignedIssuer.kind: SelfSignedIssuer,
+    AdcsIssuer.kind: AdcsIssuer,
 }
 
 

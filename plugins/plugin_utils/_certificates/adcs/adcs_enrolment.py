@@ -1,0 +1,135 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Submit CSRs to AD CS, and collect the results of earlier submissions.
+
+Once the CA has numbered a request, the reply is its certificate, a denial or that number, so that no run submits the
+CSR again. The certificates are returned unchecked; the caller validates them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    IssuerRefused,
+    IssuerUnavailable,
+    KeyopsError,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import certsrv_pages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.adcs_settings import AdcsSettings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.certsrv_client import CertsrvClient
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.certsrv_pages import (
+    Disposition,
+    State,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import Order
+
+
+def enrol(settings: AdcsSettings, orders: Sequence[Order]) -> TaskResult:
+    """Return a module result with an ``IssuedRow`` for each order. Raise a KeyopsError if the login fails."""
+    with contextlib.closing(CertsrvClient(settings)) as client:
+        return _Enrolment(settings, client).process(orders)
+
+
+class _Enrolment:
+    """The orders of one task, in one session."""
+
+    def __init__(self, settings: AdcsSettings, client: CertsrvClient) -> None:
+        self._client = client
+        self._template = settings.template
+        self._source = f"AD CS at {settings.url}, template {settings.template}"
+        self._warnings: list[str] = []
+        self._outage: IssuerUnavailable | None = None
+
+    def process(self, orders: Sequence[Order]) -> TaskResult:
+        try:
+            self._client.log_in()
+        except (IssuerRefused, IssuerUnavailable) as error:
+            raise type(error)(f"{self._source}: {error}") from error
+
+        rows = [self._process_order(order) for order in orders]
+        is_changed = any(row["issued"] or row.get("pending") for row in rows)
+        result: TaskResult = {"changed": is_changed, "results": rows, "warnings": self._warnings}
+        if self._outage:
+            result["error_class"] = IssuerUnavailable.__name__
+        return result
+
+    def _process_order(self, order: Order) -> IssuedRow:
+        if self._outage:  # each remaining CSR would wait for the whole timeout
+            return IssuedRow(issued=None, error=f"{self._source}: {self._outage}")
+        try:
+            if order["reference"]:
+                return self._collect(order["reference"])
+            return self._submit(order["request"])
+        except KeyopsError as error:
+            self._note_outage(error)
+            return IssuedRow(issued=None, error=f"{self._source}: {error}")
+
+    def _submit(self, csr: str) -> IssuedRow:
+        try:
+            disposition = self._client.submit(csr, self._template)
+        except IssuerUnavailable as error:
+            self._outage = error
+            message = f"{self._source}: {error}. The CA may have received the CSR; if it holds it for approval, deny it"
+            return IssuedRow(issued=None, error=message)
+        if disposition.state is not State.ISSUED:
+            return self._build_unissued_row(disposition, disposition.number)
+        try:
+            return self._collect(disposition.number)
+        except KeyopsError as error:
+            return self._postpone_download(disposition.number, error)
+
+    def _collect(self, number: str) -> IssuedRow:
+        if not certsrv_pages.REQUEST_NUMBER.fullmatch(number):
+            raise IssuerRefused("the stored reference of the pending request is not a request number")
+        certificate = self._client.fetch_certificate(number)
+        if isinstance(certificate, Disposition):
+            return self._build_unissued_row(certificate, number)
+        try:
+            return _build_issued_row(certificate, self._client.fetch_chain(number))
+        except KeyopsError as error:
+            return self._postpone_download(number, error)
+
+    def _build_unissued_row(self, disposition: Disposition, number: str) -> IssuedRow:
+        """Return the row for a pending or denied request. Raise IssuerRefused for any other."""
+        if disposition.state is State.PENDING:
+            return IssuedRow(issued=None, pending=number)
+        request = f"request {number}" if number else "the request"
+        if disposition.state is State.DENIED:
+            reason = f"{self._source}, has denied {request}: {disposition.reason}"
+            return IssuedRow(issued=None, is_denied=True, error=reason)
+        raise IssuerRefused(f"{request} has failed: {disposition.reason}. Ask the CA's administrator")
+
+    def _postpone_download(self, number: str, error: KeyopsError) -> IssuedRow:
+        self._note_outage(error)
+        self._warnings.append(f"{self._source}: request {number} is issued, and the next run downloads it: {error}")
+        return IssuedRow(issued=None, pending=number)
+
+    def _note_outage(self, error: KeyopsError) -> None:
+        if isinstance(error, IssuerUnavailable):
+            self._outage = error
+
+
+def _build_issued_row(certificate: CertificateFacts, chain: Sequence[CertificateFacts]) -> IssuedRow:
+    """Return a certificate with its chain. That omits the root, because verifiers already have it."""
+    _leaf, *cas = ca_replies.build_path([certificate, *chain], certificate.key_id)
+    intermediates = [ca for ca in cas if not _is_root(ca)]
+    issued = "".join(_write_pem(member) for member in [certificate, *intermediates])
+    return IssuedRow(issued=issued, issued_by=_write_pem(cas[0]) if cas else None)
+
+
+def _is_root(certificate: CertificateFacts) -> bool:
+    subject, issuer = ca_replies.hash_names(certificate.der)
+    return subject == issuer
+
+
+def _write_pem(certificate: CertificateFacts) -> str:
+    return pem.write("CERTIFICATE", certificate.der).decode()

@@ -1,0 +1,66 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report the commands that revoke certificates of AD CS, whose web enrolment cannot revoke.
+
+A certificate is this CA's if one of the CA's keys has signed it. Another CA's serial number could name a different
+certificate there, so it gets no command.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, record_missing_library
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.adcs_settings import AdcsSettings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.certsrv_client import CertsrvClient
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
+
+try:
+    from cryptography import x509
+except ImportError as error:
+    record_missing_library(error)
+
+#: RFC 5280 section 5.3.1.
+_REASON_CODES = {"keyCompromise": 1, "cessationOfOperation": 5}
+
+
+def report_commands(settings: AdcsSettings, certificates: Sequence[str], reason: str) -> TaskResult:
+    """Return a module result in which each certificate of this CA has failed, with the command as its problem."""
+    try:
+        cas = _fetch_cas(settings)
+    except KeyopsError as error:
+        problem = (
+            f"AD CS at {settings.url} could not be asked whether it has issued it: {error}. If it has, run certutil "
+            "with -revoke and the serial number on the CA"
+        )
+        return revocation_outcomes.revoke_each(certificates, lambda _certificate: Outcome("failed", problem=problem))
+
+    def report(certificate: x509.Certificate) -> Outcome:
+        if not any(_has_issued(ca, certificate) for ca in cas):
+            return Outcome("unknown")
+        command = f"certutil -revoke {_format_serial(certificate.serial_number)} {_REASON_CODES[reason]}"
+        return Outcome("failed", problem=f"on the CA of {settings.url}, run '{command}' and then 'certutil -crl'")
+
+    return revocation_outcomes.revoke_each(certificates, report)
+
+
+def _fetch_cas(settings: AdcsSettings) -> list[x509.Certificate]:
+    with contextlib.closing(CertsrvClient(settings)) as client:
+        return [x509_loading.load_certificate(ca.der) for ca in client.fetch_ca_certificates()]
+
+
+def _has_issued(ca: x509.Certificate, certificate: x509.Certificate) -> bool:
+    return certificate_signature.verify_issuer(certificate, ca) is certificate_signature.Verification.VALID
+
+
+def _format_serial(serial: int) -> str:
+    """Return a serial number as Windows shows it: in whole hexadecimal bytes."""
+    digits = f"{serial:x}"
+    return f"0{digits}" if len(digits) % 2 else digits

@@ -1,0 +1,59 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The issuer ``adcs``: Active Directory Certificate Services, through the pages of its web enrolment.
+
+The code that talks to the server is imported only after ``adcs_settings.read`` has found its optional libraries.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import ClassVar
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import adcs_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
+    CheckContext,
+    Issuer,
+    IssuerContext,
+    Order,
+)
+
+
+class AdcsIssuer(Issuer):
+    """The controller logs in to AD CS with `username` and `password`, or else with its Kerberos ticket."""
+
+    kind = "adcs"
+    options: ClassVar[ArgumentSpec] = adcs_settings.OPTIONS
+
+    def validate(self, key: str) -> None:
+        super().validate(key)
+        adcs_settings.read_url(self.settings["url"])
+        adcs_settings.check_template(self.settings["template"])
+
+    def identify(self) -> str:
+        return f"adcs {adcs_settings.read_url(self.settings['url']).lower()} {self.settings['template']}"
+
+    def check(self, context: CheckContext) -> None:
+        params, _warnings = issuer_settings.read_options(self.options, dict(self.settings))
+        adcs_settings.read(params)
+
+    def issue(self, orders: Sequence[Order], context: IssuerContext) -> TaskResult:
+        settings = adcs_settings.read(context.read_options(self.options, dict(self.settings)))
+        adcs_settings.check_template(settings.template)
+
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import adcs_enrolment
+
+        return adcs_enrolment.enrol(settings, orders)
+
+    def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
+        """Revoke nothing, and report the command for each certificate of this CA. The template need not be valid."""
+        given = issuer_settings.select(self.settings, self.options)
+        settings = adcs_settings.read(context.read_options(self.options, {**given, "template": ""}))
+
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import adcs_revocation
+
+        return adcs_revocation.report_commands(settings, certificates, reason)
