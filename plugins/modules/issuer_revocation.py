@@ -12,7 +12,8 @@ short_description: Revoke certificates at an issuer of any kind
 version_added: 1.1.0
 description:
   - Runs on the controller only. The playbooks C(compromise) and C(retire_host) use it for each issuer of the inventory.
-  - Certificates of other issuers are reported and skipped. An issuer of the kind C(tasks) cannot revoke.
+  - Certificates of other issuers are reported and skipped.
+  - This module cannot run the file C(revoke) of an issuer of the kind C(tasks). Those playbooks and C(people) do.
   - With O(vault), an C(authority) signs no CRL if the vault notes a revocation that its records lack.
 options:
   issuer:
@@ -61,6 +62,7 @@ waiting:
     - The kind of the issuer, if nothing was revoked because it requires another module.
     - V(authority) is a CA on a token or on another host, for M(keyops.lifecycle.revoked_certificates).
     - V(pki) is a PKI engine without a C(vault) of its own, for M(keyops.lifecycle.vault_revocation).
+    - V(tasks) has a file C(revoke), which must run for each certificate whose state is V(failed).
   returned: on failure, for those issuers
   type: str
 error_class:

@@ -27,7 +27,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import r
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import errand, kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import (
     Answer,
-    CaErrand,
     Errand,
     HostErrand,
 )
@@ -146,7 +145,7 @@ class Board:
         for index, dumped in enumerate(posting["errands"]):
             sent = errand.load(dumped)
             answer = _read_answer(_name_answer(posting, index, sent))
-            if answer is None and isinstance(sent, HostErrand):
+            if answer is None and isinstance(sent, HostErrand) and sent.succeeds_silently:
                 answer = Answer()
             answers.append(answer or Answer(problem=kinds.explain_silence(plan["runners"][index])))
         return answers
@@ -209,7 +208,7 @@ def _assign(host: str, posting: _Posting, plan: _Plan, batches: dict[str, tuple[
     for index, dumped in enumerate(posting["errands"]):
         sent = errand.load(dumped)
         answer_name = _name_answer(posting, index, sent)
-        batch = sent.batch if isinstance(sent, CaErrand) and sent.batch else answer_name
+        batch = sent.batch or answer_name
         if batch not in batches:
             batches[batch] = (host, _Assignment(errands=[], answer_names=[]))
             plan["assignments"].append(batches[batch][1])
@@ -221,7 +220,7 @@ def _assign(host: str, posting: _Posting, plan: _Plan, batches: dict[str, tuple[
 
 
 def _name_answer(posting: _Posting, index: int, sent: Errand[Any]) -> str:
-    if isinstance(sent, CaErrand) and sent.has_common_answer:
+    if sent.has_common_answer:
         return f"answer {sent.batch}"
     return f"answer {posting['id']} {index}"
 

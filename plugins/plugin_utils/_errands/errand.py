@@ -59,9 +59,14 @@ class Errand(Generic[ReplyT]):
 
     Attributes:
         position: The index of the item whose issuer the task needs; None if it needs none.
+        batch: Errands with the same text are performed together, by one of their hosts. If empty, it runs alone.
     """
 
+    #: Whether one answer serves all errands of a batch, including those that hosts of the play send later.
+    has_common_answer: ClassVar[bool] = False
+
     position: int | None = None
+    batch: str = ""
 
     def __init_subclass__(cls) -> None:
         """Register a kind of errand, so that a later task can read it from the board."""
@@ -89,25 +94,22 @@ class CaErrand(Errand[ReplyT]):
     Attributes:
         host: That host; empty for the controller.
         label: Names the CA in the task's output.
-        batch: Errands with the same text are performed together, by one of their hosts. If empty, it runs alone.
     """
-
-    #: Whether one answer serves all errands of a batch, including those that hosts of the play send later.
-    has_common_answer: ClassVar[bool] = False
 
     host: str
     label: str
-    batch: str = ""
 
 
 @dataclass(frozen=True, kw_only=True)
 class HostErrand(Errand[ReplyT]):
-    """An errand whose tasks run on the host that has sent it. It has succeeded unless they record a failure."""
+    """An errand whose tasks run for the host that has sent it."""
 
     #: The file in playbooks/tasks/errands/ with those tasks, which get the errand's fields.
     task_file: ClassVar[str]
     #: Whether the hosts run those tasks one after the other.
     is_exclusive: ClassVar[bool] = False
+    #: Whether it has succeeded unless its tasks record a failure. Otherwise they must record an answer.
+    succeeds_silently: ClassVar[bool] = True
 
     def describe_failure(self, message: str) -> str:
         """Return the message for a task that has failed. ``message`` is the task's own, or empty if it is hidden."""

@@ -214,6 +214,42 @@ class WithdrawChallenges(_UserTasks):
 
 
 @dataclass(frozen=True, kw_only=True)
+class RunRevocationTasks(HostErrand[None]):
+    """Run the user's tasks that revoke one certificate, on the controller. ``perform`` follows if they succeed.
+
+    Attributes:
+        path: The task file.
+        to_revoke: The variable ``keyops_to_revoke``.
+    """
+
+    task_file: ClassVar[str] = "run_revocation_tasks.yml"
+    is_exclusive: ClassVar[bool] = True
+    succeeds_silently: ClassVar[bool] = False
+    #: Hosts that are retired together may share a certificate, and a CA may refuse to revoke it twice.
+    has_common_answer: ClassVar[bool] = True
+
+    path: str
+    to_revoke: Mapping[str, str]
+
+    @classmethod
+    def perform(cls, errands: Sequence[RunRevocationTasks], supplies: Supplies) -> Sequence[Answer[None]]:
+        """Note the revocation at once, so that a run that is interrupted later does not repeat it."""
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import issuer_revocation
+
+        [errand] = errands
+        options = {"issuer": supplies.issuer, **supplies.select_vault()}
+        options["certificates"] = [errand.to_revoke["certificate"]]
+        options["reason"] = errand.to_revoke["reason"]
+        result = supplies.play.run_module("issuer_revocation", options, issuer_revocation.record_revoked)
+        if result.get("failed"):
+            supplies.play.warn(f"a certificate was revoked, but the vault does not note that yet: {result.get('msg')}")
+        return [Answer()]
+
+    def describe_failure(self, message: str) -> str:
+        return f"a task of issuer.tasks.revoke failed ({message or 'see its output above'})"
+
+
+@dataclass(frozen=True, kw_only=True)
 class Notify(HostErrand[None]):
     """Run the tasks of ``keyops_rotation_notify``, and the play's handlers.
 

@@ -15,6 +15,9 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, IssuerRefused
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.tasks_issuer import (
+    TasksIssuer,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import Answer
@@ -89,7 +92,8 @@ class Certification:
             elif group["kind"] == "authority":
                 tickets += [(order, self._send_to_ca(order, group["settings"])) for order in orders]
             else:
-                tickets += [(order, self._send_to_tasks(order, group["settings"])) for order in orders]
+                path = TasksIssuer(group["settings"]).certify_path
+                tickets += [(order, self._send_to_tasks(order, path)) for order in orders]
         if tickets:
             self._run.wait()
             self._install([(order, self._read_answer(order, ticket)) for order, ticket in tickets])

@@ -6,12 +6,19 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.tasks_issuer import (
+    TasksIssuer,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Ticket
 
@@ -54,6 +61,7 @@ def ask_issuers(
     """
     attempts: list[dict[str, Any]] = []
     tickets: list[tuple[dict[str, Any], Ticket[TaskResult]]] = []
+    task_tickets: list[tuple[RevocationRow, Ticket[None]]] = []
     for position, offer in offers:
         if not offer["certificates"]:
             continue
@@ -65,11 +73,19 @@ def ask_issuers(
             attempt["result"] = _revoke_at_engine(run, offer)
         elif result.get("waiting") == "authority":
             tickets.append((attempt, _send_to_ca(run, position, offer)))
+        elif result.get("waiting") == "tasks":
+            issuer = TasksIssuer(offer["issuer"]["tasks"])
+            if _is_ambiguous(issuer, offers):
+                _leave_to_operator(issuer, result["results"])
+            else:
+                task_tickets += _send_to_tasks(run, position, issuer, options, result["results"])
 
-    if tickets:
+    if tickets or task_tickets:
         run.wait()
     for attempt, ticket in tickets:
         attempt["result"] = ticket.answer.reply or ticket.answer.problem
+    for row, task_ticket in task_tickets:
+        _apply_answer(row, task_ticket.answer.problem)
     return revocation_outcomes.merge(attempts)
 
 
@@ -92,3 +108,60 @@ def _send_to_ca(run: Run, position: int, offer: Mapping[str, Any]) -> Ticket[Tas
         reason=offer.get("reason"),
     )
     return run.send(errand)
+
+
+def _is_ambiguous(issuer: TasksIssuer, offers: Sequence[tuple[int, Mapping[str, Any]]]) -> bool:
+    """Return whether the vault's notes for this issuer may also mean another one of the offers."""
+    for _position, offer in offers:
+        other = offer["issuer"]
+        if isinstance(other, Mapping) and issuer.may_be_mistaken_for(TasksIssuer(other.get("tasks"))):
+            return True
+    return False
+
+
+def _leave_to_operator(issuer: TasksIssuer, rows: Sequence[RevocationRow]) -> None:
+    """Change the rows that wait for an ambiguous issuer's tasks to ``unknown``."""
+    name = os.path.basename(issuer.certify_path)
+    for row in rows:
+        if row["state"] == "failed":
+            row["state"] = "unknown"
+            row["problem"] = f"several issuers have a task file named {name}, so the vault cannot tell them apart"
+
+
+def _send_to_tasks(
+    run: Run, position: int, issuer: TasksIssuer, offer: Mapping[str, Any], rows: Sequence[RevocationRow]
+) -> list[tuple[RevocationRow, Ticket[None]]]:
+    """Send an errand for each certificate that waits for the user's tasks, and return it with its row."""
+    tickets = []
+    for text, row in zip(offer["certificates"], rows, strict=True):
+        if row["state"] != "failed":
+            continue
+        der = revocation_outcomes.read_leaf(text)
+        errand = kinds.RunRevocationTasks(
+            batch=f"revoke {row['digest']}",
+            position=position,
+            path=issuer.revoke_path,
+            to_revoke={
+                "certificate": pem.write("CERTIFICATE", der).decode(),
+                "serial": _format_serial(der),
+                "reason": offer["reason"],
+            },
+        )
+        tickets.append((row, run.send(errand)))
+    return tickets
+
+
+def _format_serial(certificate: bytes) -> str:
+    """Return a DER certificate's serial number as hexadecimal bytes, without the zero that only marks it positive."""
+    serial = certificate_parts.read(certificate, tolerant=True).fields[0].body
+    return (serial.removeprefix(b"\0") or serial).hex()
+
+
+def _apply_answer(row: RevocationRow, problem: Problem | None) -> None:
+    """Put the outcome of the user's tasks into a certificate's row."""
+    if problem:
+        row["problem"] = problem["msg"]
+    else:
+        row["state"] = "revoked"
+        row["changed"] = True
+        row["problem"] = None

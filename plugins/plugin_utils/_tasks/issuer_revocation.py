@@ -6,12 +6,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import issuer_revocation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_certificates import read_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import IssuerContext
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes
@@ -35,9 +39,19 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     context = IssuerContext(task.vault, task.playbook_dir, task.call, check_mode=task.check_mode)
     result = issuer.revoke(certificates, task.params["reason"], context)
     revoked = [] if task.check_mode else reported_revocations.list_digests(result.get("results", ()))
-    warnings = [*context.warnings, *reported_revocations.record(task.vault, revoked)]
-    if revoked:
-        warnings += ca_notes.record_reported(
-            task.vault, read_certificates(certificates), revoked, task.params["reason"]
-        )
-    return add_warnings(result, warnings)
+    return add_warnings(result, [*context.warnings, *_record(task, revoked)])
+
+
+def record_revoked(task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Note in the vault that the user's tasks have revoked the certificates."""
+    digests = [canonical.hash_bytes(revocation_outcomes.read_leaf(text)) for text in task.params["certificates"]]
+    return add_warnings({"changed": True}, _record(task, digests))
+
+
+def _record(task: ControllerTask[protocol.Options], digests: Collection[str]) -> list[str]:
+    """Note the revocation of those of the task's certificates that have these digests, and return warnings."""
+    if not digests:
+        return []
+    warnings = reported_revocations.record(task.vault, digests)
+    certificates = read_certificates(task.params["certificates"])
+    return warnings + ca_notes.record_reported(task.vault, certificates, digests, task.params["reason"])

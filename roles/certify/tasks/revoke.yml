@@ -17,7 +17,7 @@
         __keyops_routine: revoke
         __keyops_items: "{{ __keyops_revocations }}"
       block:
-        - name: Ask the CAs on hosts and tokens
+        - name: Ask the CAs that need tasks of their own
           ansible.builtin.include_tasks: ../../../playbooks/tasks/errands/errand_loop.yml
           when: __keyops_revocation.waits is defined
 

@@ -164,6 +164,7 @@ def _build_issuer() -> Schema:
         options = getattr(issuer, "options", None)
         spec = {"type": "dict", "options": options} if options else {"type": "path"}
         kinds[kind] = _convert(spec, {"description": issuer.__doc__, "suboptions": documented.get(kind, {})})
+    kinds["tasks"]["anyOf"].append({"type": "string"})
     kinds["self_signed"]["anyOf"].append({"type": "null"})
     settings = {"type": "object", "maxProperties": 1, "properties": kinds, "additionalProperties": False}
     return {"anyOf": [settings, {"enum": ["self_signed", False]}, _TEMPLATE]}

@@ -193,7 +193,7 @@ def _outdate_pin_files(world: World) -> Iterator[None]:
 def _mistype_pins(site: Site) -> Site:
     """Return the inventory with a wrong PIN for every key on a token."""
     site = replace(site, shared=copy.deepcopy(site.shared), hosts=copy.deepcopy(site.hosts))
-    authority = site.shared["keyops_issuer"]["authority"]
+    authority = site.shared["keyops_issuer"].get("authority", {})
     if "key_pin" in authority:
         authority["key_pin"] = _WRONG_PIN
     for variables in site.hosts.values():

@@ -2,16 +2,19 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The issuer ``tasks``: a task file of the user, which leaves each certificate in a file on the host."""
+"""The issuer ``tasks``: the user's task files. One leaves each certificate in a file on the host, and one revokes.
+
+A CA revokes by serial number, so the second file gets only the certificates that the vault notes as this issuer's.
+"""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes, task_files
@@ -22,25 +25,64 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     SubjectKey,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
+
+try:
+    from cryptography import x509
+    from cryptography.hazmat.primitives import serialization
+except ImportError as error:
+    record_missing_library(error)
+
+_REVOKE_OPTION = "issuer.tasks.revoke"
+_MUST_BE_ABSOLUTE = "it must be the absolute path of a task file on the controller"
 
 
 class TasksIssuer(Issuer):
-    """Its settings are the path of the task file."""
+    """Its settings are the path of the task file that certifies, or the paths certify and revoke."""
 
     kind = "tasks"
-    options: ClassVar[ArgumentSpec] = {}
+    options: ClassVar[ArgumentSpec] = {"certify": {"type": "path", "required": True}, "revoke": {"type": "path"}}
     replies_in_files = True
     relies_on_notes = True
 
+    @property
+    def certify_path(self) -> str:
+        """The task file that obtains a certificate, or "" if the settings lack one."""
+        path = self.settings.get("certify") if isinstance(self.settings, Mapping) else self.settings
+        return str(path or "")
+
+    @property
+    def revoke_path(self) -> str:
+        """The task file that revokes a certificate, or "" if there is none."""
+        path = self.settings.get("revoke") if isinstance(self.settings, Mapping) else None
+        return str(path or "")
+
     def validate(self, key: str) -> None:
-        if not isinstance(self.settings, str) or not self.settings.startswith("/"):
-            raise OptionError(f"issuer.tasks: for {key}: it must be the absolute path of a task file on the controller")
+        if isinstance(self.settings, Mapping):
+            super().validate(key)
+        for option, path in self._list_files().items():
+            if not path.startswith("/"):
+                raise OptionError(f"{option}: for {key}: {_MUST_BE_ABSOLUTE}")
 
     def identify(self) -> str:
-        return f"tasks {os.path.basename(self.settings)}"
+        return f"tasks {os.path.basename(self.certify_path)}"
 
     def check(self, context: CheckContext) -> None:
-        task_files.check_task_file(self.settings, "issuer.tasks")
+        for option, path in self._list_files().items():
+            task_files.check_task_file(path, option)
+
+    def check_settings(self, context: CheckContext) -> None:
+        """Do nothing, because ``validate`` has checked all that needs no file."""
+
+    def _list_files(self) -> dict[str, str]:
+        """Return the paths of the task files, by the names of their options."""
+        if not isinstance(self.settings, Mapping):
+            return {"issuer.tasks": self.certify_path}
+        files = {"issuer.tasks.certify": self.certify_path}
+        if self.revoke_path:
+            files[_REVOKE_OPTION] = self.revoke_path
+        return files
 
     def explain_unsupported_key(self, key: SubjectKey) -> str:
         if cannot_sign(key.algorithm) and not key.has_statement:
@@ -51,8 +93,50 @@ class TasksIssuer(Issuer):
         raise OptionError("issuer.tasks: only Ansible can run a task file; use the role certify")
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
-        """Report every certificate as unknown, because the user's tasks only issue."""
-        return revocation_outcomes.revoke_each(certificates, lambda _certificate: Outcome("unknown"))
+        """Find the certificates for the user's tasks, which only _routines/revoke.py can run.
+
+        If there are any, the result has ``waiting``, and they are the ones that have failed.
+        """
+        vault = context.vault
+        if not self.revoke_path or vault is None:
+            return revocation_outcomes.revoke_each(certificates, lambda _certificate: Outcome("unknown"))
+
+        own = self.select_noted(map(revocation_outcomes.read_leaf, certificates), vault)
+        revoked = certificate_standing.find_directly_revoked(vault, [Leaf(der) for der in own])
+        file_problem = self._find_revoke_file_problem()
+
+        def classify(certificate: x509.Certificate) -> Outcome:
+            der = certificate.public_bytes(serialization.Encoding.DER)
+            if der not in own:
+                return Outcome("unknown")
+            if Leaf(der) in revoked:
+                return Outcome("revoked")
+            if file_problem:
+                return Outcome("failed", problem=file_problem)
+            if context.check_mode:
+                return Outcome("revoked", changed=True)
+            return Outcome("failed", problem=f"{_REVOKE_OPTION}: only compromise, retire_host and people run this file")
+
+        result = revocation_outcomes.revoke_each(certificates, classify)
+        if result.get("failed") and not file_problem:
+            result["waiting"] = self.kind
+        return result
+
+    def _find_revoke_file_problem(self) -> str:
+        """Return why the tasks that revoke cannot be included, or ""."""
+        if not self.revoke_path.startswith("/"):
+            return f"{_REVOKE_OPTION}: {_MUST_BE_ABSOLUTE}"
+        try:
+            task_files.check_task_file(self.revoke_path, _REVOKE_OPTION)
+        except OptionError as error:
+            return str(error)
+        return ""
+
+    def may_be_mistaken_for(self, other: TasksIssuer) -> bool:
+        """Return whether another issuer has the same identifier, although it may be another CA."""
+        if other.identify() != self.identify():
+            return False
+        return other.certify_path != self.certify_path or other.revoke_path not in ("", self.revoke_path)
 
     def needs_tasks(self) -> bool:
         return True

@@ -11,9 +11,11 @@ import functools
 import importlib
 import json
 import os
+import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
 
@@ -226,6 +228,22 @@ def _create_directory(call: Call) -> dict:
     return {"changed": is_missing}
 
 
+def _write_file(call: Call) -> dict:
+    call.connect()
+    Path(call.options["dest"]).write_text(call.options["content"])
+    return {"changed": True}
+
+
+def _run_shell(call: Call) -> dict:
+    call.connect()
+    environment = {**os.environ, **call.variables.evaluate(call.keywords.get("environment", {}))}
+    command = ["sh", "-c", call.options["cmd"]]
+    done = subprocess.run(command, cwd=call.options["chdir"], env=environment, capture_output=True, check=False)
+    if done.returncode:
+        return {"changed": True, "failed": True, "msg": "non-zero return code"}
+    return {"changed": True}
+
+
 def _connect(call: Call) -> dict:
     call.connect()
     return {"rc": 0}
@@ -257,6 +275,9 @@ _BUILTIN: dict[str, Callable[[Call], dict]] = {
     "service": _manage_service,
     "set_fact": lambda call: {"ansible_facts": _serialize(call.options)},
     "stat": _stat,
+    # The task files of an issuer.
+    "copy": _write_file,
+    "shell": _run_shell,
     # The role prepare: the libraries are already installed.
     "setup": _gather_facts,
     "package": lambda _call: {},

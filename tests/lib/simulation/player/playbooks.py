@@ -28,7 +28,7 @@ from simulation.player.templating import COLLECTION, Variables, mark_templates, 
 _KEYWORDS = {
     *("name", "vars", "when", "loop", "loop_control", "register", "failed_when", "changed_when", "check_mode"),
     *("run_once", "delegate_to", "ignore_errors", "ignore_unreachable", "become", "diff", "tags", "rescue", "always"),
-    *("delegate_facts", "any_errors_fatal"),
+    *("delegate_facts", "any_errors_fatal", "environment"),
 }
 _INCLUDES = {f"ansible.builtin.{name}" for name in ("include_tasks", "import_tasks", "include_role", "import_role")}
 
@@ -73,6 +73,7 @@ class _Scope:
     parameters: dict = field(default_factory=dict)
     conditions: tuple = ()
     ignore_unreachable: bool = False
+    delegate_to: str | None = None
 
     def enter(self, task: dict) -> _Scope:
         """Return the scope with the keywords of a task or block added."""
@@ -84,6 +85,7 @@ class _Scope:
             variables={**self.variables, **task.get("vars", {})},
             conditions=(*self.conditions, *conditions),
             ignore_unreachable=task.get("ignore_unreachable", self.ignore_unreachable),
+            delegate_to=task.get("delegate_to", self.delegate_to),
         )
 
     def enter_role(self, name: str) -> _Scope:
@@ -150,6 +152,7 @@ class _Player:
             "groups": {"all": list(self.site.hosts), "ungrouped": list(self.site.hosts)},
             "inventory_hostname": host,
             "ansible_facts": {},
+            "ansible_search_path": [],
             **self.site.shared,
         }
         if self.run.limit:
@@ -338,7 +341,7 @@ class _Player:
             return {"changed": False, "failed": True, "msg": str(error), "error_class": "OptionError"}
 
         check_mode = task.get("check_mode", self.run.check_mode)
-        delegate_to = variables.evaluate(task.get("delegate_to"))
+        delegate_to = variables.evaluate(scope.delegate_to)
         call = modules.Call(self.site, action, options, variables, self._play_variables, check_mode, delegate_to, task)
         result = {"changed": False, **modules.run(call)}
         self._output += [f"{host} {name} (within {action})" for name in call.nested]
