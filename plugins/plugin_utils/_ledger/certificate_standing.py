@@ -93,7 +93,8 @@ def find_revoked(vault: Vault | None, certificates: Collection[CertificateT]) ->
 def find_directly_revoked(vault: Vault, certificates: Collection[CertificateT]) -> set[CertificateT]:
     """Return those of the certificates that are revoked themselves.
 
-    This is for warnings of what clients may still accept: they trust a banned root until it is removed.
+    This is for warnings of what clients may still accept: they trust a banned root until it is removed. It also
+    shows which certificates need no further revocation.
     """
     noted = reported_revocations.find(vault, [certificate.digest for certificate in certificates])
     return {certificate for certificate in certificates if certificate.digest in noted}

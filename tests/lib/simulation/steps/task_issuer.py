@@ -38,6 +38,7 @@ def steal_key_behind_tasks(simulation: Simulation, choices: Choices) -> None:
 def write_task_files(world: World) -> dict:
     """Write the files that certify and revoke with the fleet's CA, and return the issuer that names them."""
     ca = {"key": str(world.authority.key_path), "certificate": str(world.authority.certificate_path)}
+    ca["vault"] = "{{ keyops_vault }}"
     csr = "{{ lookup('ansible.builtin.file', keyops_to_certify.request) }}"
     sign = {"keyops.lifecycle.signed_certificates": {**ca, "days": 90, "requests": [csr]}, "register": "signed"}
     answer = {"dest": "{{ keyops_to_certify.certificate }}", "content": "{{ signed.results[0].issued }}"}
@@ -45,7 +46,6 @@ def write_task_files(world: World) -> dict:
         **ca,
         "certificates": ["{{ keyops_to_revoke.certificate }}"],
         "reason": "{{ keyops_to_revoke.reason }}",
-        "vault": "{{ keyops_vault }}",
     }
     files = {
         "certify": [{**sign, "delegate_to": "localhost"}, {"ansible.builtin.copy": answer}],
