@@ -141,7 +141,8 @@ results:
       returned: success
     renewal_id:
       description: >-
-        The certificate's identifier (RFC 9773) if O(keys[].acme) provides renewal information for it, or V(null).
+        The certificate's identifier (RFC 9773) if O(keys[].acme) provides renewal information for it, or has issued it
+        and is unavailable. Otherwise V(null).
       type: str
       returned: success
     next:

@@ -290,7 +290,7 @@ def _list_differences(current: IssuedCertificate, csr: HostCsr) -> list[str]:
     surplus = sorted(set(alternative_names) - set(requested.alt_names))
 
     differences = []
-    if subject != requested.subject.rfc4514_string():
+    if not issued.has_requested_subject(current, requested.subject):
         differences.append(f"has the subject {subject}")
     if lacking:
         differences.append(f"lacks {', '.join(lacking)}")

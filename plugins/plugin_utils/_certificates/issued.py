@@ -7,7 +7,7 @@
 1. it cannot be read, or is for another key;
 2. it is not currently valid;
 3. it has no key usage, or one that the CSR does not request, so an archived key never gets a signing certificate.
-   A certificate for TLS alone may add keyEncipherment or keyAgreement, as most CAs do;
+   A certificate for TLS alone may add what CAs commonly add (``usages.is_for_tls``);
 4. it has an extended key usage that the key's usage does not allow, or lacks one that the CSR requests
    (for encryption keys, see _usage/usages.py);
 5. it is a CA certificate, and none was requested;
@@ -395,8 +395,8 @@ def _list_content_differences(certificate: IssuedCertificate, requested: Content
     """Describe how the certificate's subject, alternative names and custom extensions differ from the CSR."""
     changes = []
     subject, alternative_names = certificate.names
-    requested_subject = requested.subject.rfc4514_string()
-    if subject != requested_subject and not _omits_only_addresses(certificate.chain[0], requested.subject):
+    if not has_requested_subject(certificate, requested.subject):
+        requested_subject = requested.subject.rfc4514_string()
         changes.append(f"the subject is {describe.escape_for_display(subject)!r} instead of {requested_subject!r}")
 
     omitted_names = set(requested.alt_names) - set(alternative_names)
@@ -413,12 +413,34 @@ def _list_content_differences(certificate: IssuedCertificate, requested: Content
     return changes
 
 
-def _omits_only_addresses(leaf: x509.Certificate, requested: x509.Name) -> bool:
-    """Return whether a subject differs only by IP addresses that the certificate has as alternative names."""
+def has_requested_subject(certificate: IssuedCertificate, requested: x509.Name) -> bool:
+    """Return whether a certificate has the CSR's subject, perhaps without common names that it has as a server's names.
+
+    Clients match only the alternative names (RFC 9525), so some CAs omit the common name.
+    """
+    subject, _alternative_names = certificate.names
+    if subject == requested.rfc4514_string():
+        return True
+    leaf = certificate.chain[0]
     for extension in leaf.extensions:
         if isinstance(extension.value, x509.SubjectAlternativeName):
-            return leaf.subject == name_constraints.omit_addresses(requested, list(extension.value))
+            without_addresses = name_constraints.omit_addresses(requested, list(extension.value))
+            host_names = extension.value.get_values_for_type(x509.DNSName)
+            return leaf.subject in (without_addresses, _omit_host_names(without_addresses, host_names))
     return False
+
+
+def _omit_host_names(subject: x509.Name, host_names: Iterable[str]) -> x509.Name:
+    """Return a subject without the common names that are among these DNS names."""
+    lowered = {name.lower() for name in host_names}
+    rdns = []
+    for rdn in subject.rdns:
+        common_names = rdn.get_attributes_for_oid(x509.OID_COMMON_NAME)
+        repeated = [attribute for attribute in common_names if str(attribute.value).lower() in lowered]
+        kept = [attribute for attribute in rdn if attribute not in repeated]
+        if kept:
+            rdns.append(x509.RelativeDistinguishedName(kept))
+    return x509.Name(rdns)
 
 
 def _list_constraint_differences(

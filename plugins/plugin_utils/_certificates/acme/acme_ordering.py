@@ -125,11 +125,22 @@ def create_order(account: Account, csr: Csr, profile: str | None, replaces: str 
     response = None
     if replaces and "renewalInfo" in directory:
         response = account.post(directory["newOrder"], {**payload, "replaces": replaces})
-    # A server refuses to replace a certificate twice, or one of another account or other names (RFC 9773 section 5).
-    if response is None or not response.ok:
+    if response is None or _may_refuse_replacement(response):
         response = account.post(directory["newOrder"], payload)
     response.require_success(f"an order for {csr.names[0]}")
     return response.headers.get("Location", "")
+
+
+def _may_refuse_replacement(response: AcmeResponse) -> bool:
+    """Return whether an order may have failed because of its member ``replaces``.
+
+    A server refuses to replace a certificate twice, or one of another account or other names, and only the first has an
+    error type of its own (RFC 9773 section 5). A rate limit is no such refusal, although it applies to a renewal
+    outside the suggested window. Neither is an outage. An order without the member would leave the CA unaware that the
+    certificate is replaced.
+    """
+    is_temporary = response.status == 429 or response.status > 500 or response.error_type == "rateLimited"
+    return not response.ok and not is_temporary
 
 
 def finalize_order(account: Account, csr: Csr, order_url: str, profile: str | None) -> AcmeResponse:

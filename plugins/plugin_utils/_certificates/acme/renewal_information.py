@@ -6,6 +6,7 @@
 
 It can only bring a renewal forward. If the server fails, there is a warning and the expiry date alone decides.
 A certificate is due from the start of the suggested window, because the time of the next run is unknown.
+An order names the certificate that it replaces, also outside that window, or if the server was unavailable.
 """
 
 from __future__ import annotations
@@ -91,7 +92,8 @@ def add_renewal_times(
         items: The options of the same keys, in the same order, which name their ACME servers.
 
     Returns:
-        Copies of ``rows``, with ``renew_after`` and ``renewal_id`` where the server suggests a time; and warnings.
+        Copies of ``rows``, with ``renew_after`` and ``renewal_id`` where the server suggests a time, and with
+        only the latter where it is unavailable; and warnings.
     """
     advised_rows: list[AdvisedRow] = [{**row} for row in rows]
     rows_by_server: dict[tuple[str, str | None], list[AdvisedRow]] = {}
@@ -117,11 +119,31 @@ def _add_advice_from_server(server: AcmeConnection, rows: list[AdvisedRow], now:
         try:
             row.update(_fetch_advice(server, row, now))
         except IssuerUnavailable as error:
+            for skipped_row in rows[index:]:
+                skipped_row.update(_identify_own_certificate(skipped_row))
             warnings.append(_describe_missing_advice(rows[index:], error))
             break
         except KeyopsError as error:
             warnings.append(_describe_missing_advice([row], error))
     return warnings
+
+
+def _identify_own_certificate(row: InspectionRow) -> RenewalAdvice:
+    """Return the identifier of a certificate that this collection has installed, without asking the server."""
+    if not row["issuer_id"]:
+        return {}
+    try:
+        return {"renewal_id": identify_certificate(_load_leaf(row))}
+    except FormatError:  # the warning names the key, and the order works without an identifier
+        return {}
+
+
+def _load_leaf(row: InspectionRow) -> x509.Certificate:
+    """Return a key's current certificate, or raise FormatError."""
+    try:
+        return x509_loading.load_certificate(bytes.fromhex(row["leaf"] or ""))
+    except (ValueError, FormatError) as error:
+        raise FormatError("the host's certificate is malformed") from error
 
 
 def _describe_missing_advice(rows: Sequence[AdvisedRow], error: KeyopsError) -> str:
@@ -138,11 +160,7 @@ def _fetch_advice(server: AcmeConnection, row: InspectionRow, now: datetime.date
 
     ``row`` is what the host has reported about the key, including its current certificate.
     """
-    try:
-        certificate = x509_loading.load_certificate(bytes.fromhex(row["leaf"] or ""))
-    except (ValueError, FormatError) as error:
-        raise FormatError("the host's certificate is malformed") from error
-
+    certificate = _load_leaf(row)
     server.restart_timeout()
     # Section 4.3 forbids querying an expired certificate.
     if not row["not_after"] or times.parse(row["not_after"]) <= now:

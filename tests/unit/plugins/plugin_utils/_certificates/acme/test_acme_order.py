@@ -194,6 +194,19 @@ def test_the_replaced_certificate_is_named_where_that_works(server: Script, sett
     assert [payload.get("replaces") for payload in server.list_payloads("/newOrder")] == [None, "a.b", None]
 
 
+@pytest.mark.system(except_first=1)
+@pytest.mark.parametrize(
+    "refusal", [problem(429, "rateLimited"), problem(403, "rateLimited"), problem(503, "serverInternal")]
+)
+def test_a_temporary_refusal_causes_no_order_without_the_replaced_certificate(
+    server: Script, settings: dict, refusal: tuple
+) -> None:
+    server.answers["/dir"][0][1]["renewalInfo"] = f"{server.url}/ari"
+    server.answers["/newOrder"] = [refusal]
+    assert order(settings, replaces="a.b")["failed"]
+    assert {payload.get("replaces") for payload in server.list_payloads("/newOrder")} == {"a.b"}
+
+
 @pytest.fixture(name="leaf")
 def _leaf(tmp_path: Path) -> x509.Certificate:
     issued = signed_by_openssl(authority(tmp_path / "ca"), create_csr(tmp_path, "leaf", SAN))
@@ -275,6 +288,8 @@ def test_bad_renewal_information_is_a_warning(server: Script, leaf: x509.Certifi
     item = {"acme": {"directory": f"{server.url}/dir", "ca_cert": server.ca_cert}, "issuer_id": "acme"}
     rows = [{**row, "issuer_id": "acme"}]
     after, warnings = renewal_information.add_renewal_times(rows, [item], datetime.datetime.now(datetime.timezone.utc))
+    if answer[0] == 503:  # the order can still name the certificate
+        assert after[0].pop("renewal_id") == renewal_information.identify_certificate(leaf)
     assert after == rows and len(warnings) == 1 and server.seen[-1][0].startswith("/ari/")
 
 
