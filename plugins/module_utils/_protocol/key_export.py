@@ -114,6 +114,7 @@ class FactsRow(TypedDict):
     local_certificates: list[str]
     dest: str
     format: str
+    key: str
     key_id: str
     usage: str | None
 

@@ -121,6 +121,7 @@ def _build_facts_row(spec: ExportSpec, source: SourceKey) -> protocol.FactsRow:
         "position": spec.position,
         "dest": spec.dest,
         "format": spec.format,
+        "key": source.item["key"],
         "key_id": str(source.key_id),
         "usage": source.usage,
         "local_certificates": list(map(canonical.encode_base64, certificates)),

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic
 
@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log imp
 
 if TYPE_CHECKING:  # it imports Ansible, which the agents' CLI lacks
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.chain_files import ChainFiles
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 
 def _show_nothing(_line: str) -> None:
@@ -51,7 +52,7 @@ class ControllerTask(Generic[OptionsT_co]):
         is_offline_host: Returns whether a host of the inventory has only offline CAs.
         read_disk_credential: Evaluates the passphrase or key file of a device in the play's ``keyops_disks``.
         find_chain_files: Returns the host's declared files that may have CA certificates; None outside a play.
-        list_declared_locations: Returns where the host should have keys; nothing outside a role.
+        list_declared_keys: Returns some options of the keys that the host should have; nothing outside a role.
         transport: Ansible's connection type; ``local`` is this machine.
         show: Displays a line to the user immediately, while the task continues.
         warn: Displays a warning immediately.
@@ -79,7 +80,7 @@ class ControllerTask(Generic[OptionsT_co]):
     is_offline_host: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     read_disk_credential: Callable[[str], Mapping[str, object]] = field(default=lambda _device: {}, repr=False)
     find_chain_files: Callable[[], ChainFiles] | None = field(default=None, repr=False)
-    list_declared_locations: Callable[[], list[str]] = field(default=list, repr=False)
+    list_declared_keys: Callable[[Collection[str]], list[Declaration]] = field(default=lambda _options: [], repr=False)
     transport: str = ""
     show: Callable[[str], None] = field(default=_show_nothing, repr=False)
     warn: Callable[[str], None] = field(default=_show_nothing, repr=False)

@@ -28,7 +28,7 @@ import getpass
 import json
 import os
 import socket
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
@@ -105,6 +105,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.chain_files import ChainFiles
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 #: What a call raises if its host does not answer.
 HostUnreachable = AnsibleConnectionFailure
@@ -367,7 +368,7 @@ class LifecycleAction(ModuleRunner):
             is_offline_host=issuers.is_offline_host,
             read_disk_credential=lambda device: DiskVariable(self._templar, self._variables).read_credential(device),
             find_chain_files=partial(self._find_chain_files, host),
-            list_declared_locations=self._list_declared_locations,
+            list_declared_keys=self._list_declared_keys,
             transport=self._transport,
             show=self._show,
             warn=self._warn,
@@ -388,11 +389,11 @@ class LifecycleAction(ModuleRunner):
 
         return chain_files.find(self._templar, self._variables, host)
 
-    def _list_declared_locations(self) -> list[str]:
+    def _list_declared_keys(self, options: Collection[str]) -> list[Declaration]:
         # Not at the top, for the same reason.
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import role_keys
 
-        return role_keys.list_locations(self._templar, self._variables)
+        return role_keys.list_items(self._templar, self._variables, options)
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         """Run the module on the host, and return its reply after checking its digest for changes in transit.

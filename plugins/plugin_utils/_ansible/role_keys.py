@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
@@ -16,9 +16,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import dec
 VARIABLE = "__keyops_keys"
 
 
-def list_locations(templar: Any, variables: Mapping[str, object]) -> list[str]:
-    """Return the locations at which the host should have keys. Raise OptionError if the variable is invalid."""
+def list_items(
+    templar: Any, variables: Mapping[str, object], options: Collection[str]
+) -> list[declarations.Declaration]:
+    """Return the items of the keys that the host should have. Raise OptionError if the variable is invalid.
+
+    Only ``key``, ``state`` and these options are evaluated, so the items' secrets need not be available.
+    """
     if VARIABLE not in variables:
         return []
-    items = declarations.read_leniently(VariableScope(templar, variables).read(VARIABLE))
-    return [item.key for item in items if item.has_key and item.options.get("state") != "absent"]
+    items = declarations.read(VariableScope(templar, variables).read_items(VARIABLE, {"key", "state", *options}))
+    return [item for item in items if item.has_key and item.options.get("state") != "absent"]

@@ -56,7 +56,7 @@ def read(host: str, items: Iterable[Declaration], default_owner: object) -> list
         if item.is_absent:
             owned.append(OwnedItem(host, item.key, owner, is_absent=True))
             continue
-        names = _read_requested_names(item, has_owner=owner != host)
+        names = read_requested_names(item, has_owner=owner != host)
         people = set(names.list_people(owner))
         if owner != host:
             people.add(owner_spellings.normalize(owner))
@@ -67,7 +67,8 @@ def read(host: str, items: Iterable[Declaration], default_owner: object) -> list
     return owned
 
 
-def _read_requested_names(item: Declaration, has_owner: bool) -> certified_names.CertifiedNames:
+def read_requested_names(item: Declaration, has_owner: bool) -> certified_names.CertifiedNames:
+    """Return the names that an item's CSR requests. Without an owner or an address, the item has none that matter."""
     if not item.has_request:
         return certified_names.CertifiedNames()
     given = {name: value for name, value in {**item.options, **item.request}.items() if name in _CSR_SPEC}

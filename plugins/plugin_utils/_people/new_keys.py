@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import archived_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import archived_keys, certified_addresses
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.packing import Parcel
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
@@ -189,7 +189,7 @@ def _add_waiting(run: PeopleRun, job: Job, waiting: Mapping[Any, WaitingRow], cs
 def _build_parcel(
     run: PeopleRun, job: Job, key_ids: Mapping[str, str], installed: Mapping[str, str], known: Mapping[str, list[str]]
 ) -> Parcel | None:
-    """Return the content of a delivery's file, or record a problem if a key lacks its certificate.
+    """Return the content of a delivery's file, or record a problem if a key lacks a usable certificate.
 
     Args:
         installed: By location, each key's certificate as PEM.
@@ -197,7 +197,14 @@ def _build_parcel(
     """
     more: list[str] = []
     for item in job.items.values():
-        more += known.get(key_ids.get(item["key"], ""), [])
+        key_id = key_ids.get(item["key"], "")
+        more += certified_addresses.select_deliverable(known.get(key_id, []), key_id, job.delivery.addresses)
+    errors = certified_addresses.list_errors(job.items, installed, job.delivery.addresses)
+    for error in errors:
+        run.record_problem(job.person.id, error)
+    if errors:
+        return None
+
     delivered = []
     packed = []
     for entry, item in job.items.items():

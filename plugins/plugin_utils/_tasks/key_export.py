@@ -59,7 +59,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     standing,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import export_owners, failed_exports
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import (
+    declared_owners,
+    export_owners,
+    exported_addresses,
+    failed_exports,
+)
 
 if TYPE_CHECKING:  # both are imported lazily below
     from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
@@ -75,6 +80,7 @@ _FACTS_ROW_FIELDS = {
     "position": int,
     "dest": str,
     "format": str,
+    "key": str,
     "key_id": str,
     "usage": str,
     "local_certificates": list,
@@ -131,8 +137,10 @@ def _export(task: ControllerTask[protocol.Options], owners: Mapping[str, str]) -
     if task.vault is not None and not task.check_mode:
         task.vault.require_writable()
 
+    addresses = _read_requested_addresses(task)
+
     with task.log.refusals_recorded("export", []):
-        keys = _list_keys(task, request, failures) if rules or task.vault is not None else []
+        keys = _list_keys(task, request, failures) if rules or addresses or task.vault is not None else []
         warnings = _apply_export_rules(rules, keys, failures)  # 1
         if task.vault is not None:
             _check_standing(task, owners, keys, request["signing"], failures)  # 2
@@ -146,6 +154,7 @@ def _export(task: ControllerTask[protocol.Options], owners: Mapping[str, str]) -
             failed_exports.add_reported(failures, reply.relay, len(items))
 
     finished = [item for position, item in enumerate(items) if position not in failures]
+    warnings += exported_addresses.list_warnings(addresses, [key for key in keys if key["position"] not in failures])
     result = add_warnings(_add_owners(reply, finished, owners), warnings)
     if task.vault is not None and not task.check_mode:
         _record_exports(task, _read_unrecorded_exports(reply), result, kem_recipients)  # 4
@@ -154,6 +163,15 @@ def _export(task: ControllerTask[protocol.Options], owners: Mapping[str, str]) -
         result["_needed_keys"] = failed_exports.list_needed_keys(items, failures, keys, result["results"])
         result.update(_log_failures(task, failures).build_result())  # 5
     return result
+
+
+def _read_requested_addresses(task: ControllerTask[protocol.Options]) -> dict[str, frozenset[str]]:
+    """Return, by key reference, the addresses that the role's items request. An invalid item blocks no export."""
+    try:
+        return exported_addresses.read_requested(task.list_declared_keys(declared_owners.OPTIONS))
+    except OptionError as error:
+        task.warn(f"the addresses in the exported certificates are not checked: {error}")
+        return {}
 
 
 def _check_options(

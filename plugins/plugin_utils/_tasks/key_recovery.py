@@ -148,7 +148,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _list_declared_locations(task: ControllerTask[protocol.Options]) -> tuple[list[str], list[str]]:
     """Return where the inventory declares the host's keys, and warnings: an invalid item blocks no recovery."""
     try:
-        return task.list_declared_locations(), []
+        return [item.key for item in task.list_declared_keys(())], []
     except KeyopsError as error:
         return [], [f"a key at a new location may not be expected there until it is archived: {error}"]
 
