@@ -525,7 +525,8 @@ results:
           description:
             - The usages that the key's certificates and CSRs indicate. One that allows everything indicates none.
             - A certificate for C(serverAuth) or C(clientAuth) only shows V(authentication), even if it allows
-              C(keyEncipherment) or C(keyAgreement) in addition to C(digitalSignature).
+              C(keyEncipherment) or C(keyAgreement) in addition to C(digitalSignature). With C(serverAuth), it may also
+              allow C(dataEncipherment) or C(nonRepudiation).
           type: list
           elements: str
           returned: success

@@ -87,6 +87,8 @@ _EFS = frozenset({EXTENDED_KEY_USAGES["msEFS"], EXTENDED_KEY_USAGES["msEFSRecove
 _TLS = frozenset({EXTENDED_KEY_USAGES["serverAuth"], EXTENDED_KEY_USAGES["clientAuth"]})
 #: What a TLS handshake may do with a key in addition to signing. Neither protects stored data.
 TLS_EXCHANGE_BITS = frozenset({"keyEncipherment", "keyAgreement"})
+#: What the stock server profiles of Dogtag and FreeIPA add, whatever the CSR requests. TLS uses neither.
+_STOCK_SERVER_BITS = frozenset({"dataEncipherment", "nonRepudiation"})
 
 #: The bits of the keyUsage extension that do not sign.
 NONSIGNING_BITS = frozenset({"keyEncipherment", "dataEncipherment", "keyAgreement", "encipherOnly", "decipherOnly"})
@@ -158,10 +160,16 @@ def is_for_tls(key_usage: Collection[str] | None, purposes: Collection[str] | No
     """Return whether a certificate limits its key to TLS, and lets it sign there: the usage ``authentication``.
 
     Its only extended key usages (``purposes``) are serverAuth and clientAuth. Its key usage is absent (None), or is
-    digitalSignature, perhaps with keyEncipherment or keyAgreement.
+    digitalSignature, perhaps with keyEncipherment or keyAgreement. With serverAuth, it may also have dataEncipherment
+    or nonRepudiation. Without serverAuth it may not: Dogtag's KRA encrypts stored keys to such a certificate.
     """
-    signs = key_usage is None or set(key_usage) - TLS_EXCHANGE_BITS == {"digitalSignature"}
-    return signs and bool(purposes) and _convert_purposes_to_oids(purposes) <= _TLS
+    oids = _convert_purposes_to_oids(purposes)
+    if not oids or not oids <= _TLS:
+        return False
+    tolerated_bits = TLS_EXCHANGE_BITS
+    if EXTENDED_KEY_USAGES["serverAuth"] in oids:
+        tolerated_bits |= _STOCK_SERVER_BITS
+    return key_usage is None or set(key_usage) - tolerated_bits == {"digitalSignature"}
 
 
 def certificate_matches_usage(

@@ -331,14 +331,14 @@ def evaluate_certificate(
 def _evaluate_tls_key_exchange(
     rules: Mapping[str, Rule], usage: str | None, key_usage: Sequence[str]
 ) -> list[Violation]:
-    """Return a violation if a TLS certificate's keyUsage allows a key exchange, and the policy forbids that."""
+    """Return a violation if a TLS certificate's keyUsage allows more than signing, and the policy forbids that."""
     rule = rules.get("certificate_tls_key_exchange")
     # A certificate without keyUsage allows both kinds of key exchange.
-    exchange_bits = sorted(TLS_EXCHANGE_BITS.intersection(key_usage or TLS_EXCHANGE_BITS))
-    if rule is None or rule.value != "never" or not exchange_bits:
+    further_bits = sorted(set(key_usage or TLS_EXCHANGE_BITS) - {"digitalSignature"})
+    if rule is None or rule.value != "never" or not further_bits:
         return []
 
-    text = f"the TLS certificate allows {' and '.join(exchange_bits)}"
+    text = f"the TLS certificate allows {' and '.join(further_bits)}"
     return [_build_violation(rule, usage, text, "have one issued whose only key usage is digitalSignature", "set to")]
 
 

@@ -26,6 +26,9 @@ _USAGE_BITS = (
     *("digital_signature", "content_commitment", "key_encipherment", "data_encipherment", "key_agreement"),
     *("key_cert_sign", "crl_sign", "encipher_only", "decipher_only"),
 )
+#: What FreeIPA's stock server profile issues, whatever the CSR requests.
+_STOCK_BITS = ("digital_signature", "content_commitment", "key_encipherment", "data_encipherment")
+_STOCK_PURPOSES = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH])
 
 
 def generate_key() -> ec.EllipticCurvePrivateKey:
@@ -53,7 +56,11 @@ def allows_signing(certificate: x509.Certificate) -> bool:
 def allows_encryption(certificate: x509.Certificate) -> bool:
     """Return whether people may encrypt to a certificate."""
     usage = certificate.extensions.get_extension_for_class(x509.KeyUsage).value
-    return usage.key_agreement or usage.key_encipherment
+    return (usage.key_agreement or usage.key_encipherment) and not _is_for_servers(certificate)
+
+
+def _is_for_servers(certificate: x509.Certificate) -> bool:
+    return any(extension.value == _STOCK_PURPOSES for extension in certificate.extensions)
 
 
 def is_self_issued(certificate: x509.Certificate) -> bool:
@@ -170,6 +177,15 @@ class Authority:
         builder = builder.add_extension(x509.ExtendedKeyUsage([purpose]), critical=False)
         if signs:
             builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
+        certificate = _sign(builder, self._key)
+        return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
+
+    def issue_stock_profile(self, name: str, public_key: object) -> bytes:
+        """Issue a TLS certificate as FreeIPA does by default, and return it with the issuing CA's in PEM."""
+        builder = self._start(name, public_key, "Issuing CA", self._key, days=365)
+        builder = builder.add_extension(_build_usage(*_STOCK_BITS), critical=True)
+        builder = builder.add_extension(_STOCK_PURPOSES, critical=False)
+        builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
         certificate = _sign(builder, self._key)
         return certificate.public_bytes(PEM) + self.certificate.public_bytes(PEM)
 

@@ -7,6 +7,8 @@
 from __future__ import annotations
 
 import shutil
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import yaml
@@ -29,12 +31,22 @@ from simulation.steps.registry import step
 @step("outside", weight=1)
 def adopt(simulation: Simulation, choices: Choices) -> None:
     """Find a TLS key that another program has generated, and declare it as ``adopt`` proposes."""
+    _adopt(simulation, choices, partial(simulation.world.authority.issue, signs=True))
+
+
+@step("outside", weight=1)
+def adopt_stock_profile(simulation: Simulation, choices: Choices) -> None:
+    """Adopt a TLS key whose certificate has the further key usages of FreeIPA's stock profile."""
+    _adopt(simulation, choices, simulation.world.authority.issue_stock_profile)
+
+
+def _adopt(simulation: Simulation, choices: Choices, issue: Callable[[str, object], bytes]) -> None:
     world = simulation.world
     host = choices.one("host", [host for host in world.hosts if not any(host.keys_dir.glob("legacy*"))])
     manner = Manner.choose(choices)
     key = pki.generate_key()
     pki.write_key(host.keys_dir / "legacy.key", key)
-    (host.keys_dir / "legacy.pem").write_bytes(world.authority.issue("old.example.com", key.public_key(), signs=True))
+    (host.keys_dir / "legacy.pem").write_bytes(issue("old.example.com", key.public_key()))
 
     directory = world.desk / f"adopt-{len(simulation.ledger.keys)}"
     simulation.run(Run("adopt", {"keyops_adopt_dir": str(directory)}, host.name), manner)

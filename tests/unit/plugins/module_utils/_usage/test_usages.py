@@ -79,3 +79,23 @@ def test_extended_key_usages(usage: str) -> None:
 def test_only_encryption_for_nonsigning_keys() -> None:
     allowed = {"1.3.6.1.5.5.7.3.4", "1.3.6.1.4.1.311.10.3.4", "1.3.6.1.4.1.311.10.3.4.1"}
     assert allowed | {"1.3.6.1.4.1.311.67.1.1", "1.3.6.1.4.1.311.80.1"} == usages.NONSIGNING_EXTENDED_KEY_USAGES
+
+
+@pytest.mark.parametrize(
+    ("bits", "purposes", "is_tls"),
+    [
+        ("digitalSignature nonRepudiation keyEncipherment dataEncipherment", "serverAuth clientAuth", True),
+        ("digitalSignature dataEncipherment keyAgreement", "serverAuth", True),
+        ("digitalSignature nonRepudiation keyEncipherment dataEncipherment", "clientAuth", False),
+        ("digitalSignature dataEncipherment", "serverAuth emailProtection", False),
+        ("digitalSignature dataEncipherment", "", False),
+        ("nonRepudiation keyEncipherment dataEncipherment", "serverAuth", False),
+        ("digitalSignature dataEncipherment keyCertSign", "serverAuth", False),
+        ("digitalSignature nonRepudiation cRLSign", "serverAuth", False),
+    ],
+)
+def test_only_a_server_certificate_may_have_the_bits_of_stock_profiles(bits: str, purposes: str, is_tls: bool) -> None:
+    assert usages.is_for_tls(bits.split(), purposes.split()) == is_tls
+    assert usages.certificate_matches_usage("authentication", bits.split(), purposes.split(), False) == is_tls
+    for usage in usages.NONSIGNING:
+        assert not usages.certificate_matches_usage(usage, bits.split(), purposes.split(), False)

@@ -28,7 +28,7 @@ def list_ids(result):
     return sorted(row["id"] for row in result["audit"]["findings"])
 
 
-@pytest.mark.parametrize("bit", ["keyEncipherment", "keyAgreement"])
+@pytest.mark.parametrize("bit", ["keyEncipherment", "keyAgreement", "nonRepudiation,keyEncipherment,dataEncipherment"])
 @pytest.mark.parametrize("is_declared", [False, True])
 def test_an_ordinary_tls_key_is_no_finding_unless_the_policy_forbids_it(audit, tmp_path, bit, is_declared):
     pair = existing_keys.issue(
@@ -49,7 +49,8 @@ def test_an_ordinary_tls_key_is_no_finding_unless_the_policy_forbids_it(audit, t
         (TLS[0], "extendedKeyUsage=emailProtection"),
         (TLS[0], "extendedKeyUsage=clientAuth,emailProtection"),
         (TLS[0],),
-        (f"{TLS[0]},dataEncipherment", TLS[1]),
+        (f"{TLS[0]},dataEncipherment", "extendedKeyUsage=clientAuth"),
+        (f"{TLS[0]},dataEncipherment", "extendedKeyUsage=serverAuth,emailProtection"),
     ],
 )
 def test_a_key_that_may_protect_stored_data_stays_dual_use(audit, tmp_path, extensions):

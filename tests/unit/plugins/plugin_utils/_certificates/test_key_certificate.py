@@ -167,18 +167,21 @@ def test_a_certificate_for_efs_needs_no_key_usage(case: Certified) -> None:
     assert case.run(case.item("mail", issued=case.issue("mail", "extendedKeyUsage=msEFS"), **efs))["changed"]
 
 
+FREEIPA_BITS = "nonRepudiation,keyEncipherment,dataEncipherment"
 TOO_MUCH = {
     "mail": [
         ("keyUsage=critical,keyEncipherment,digitalSignature", GOOD["mail"][1]),
         ("keyUsage=critical,keyEncipherment,nonRepudiation", GOOD["mail"][1]),
         ("keyUsage=critical,keyAgreement", GOOD["mail"][1]),
+        (f"keyUsage=critical,digitalSignature,{FREEIPA_BITS}", "extendedKeyUsage=serverAuth,emailProtection"),
         (GOOD["mail"][1],),
         (GOOD["mail"][0],),
         (GOOD["mail"][0], "extendedKeyUsage=emailProtection,serverAuth"),
         (GOOD["mail"][0], "extendedKeyUsage=anyExtendedKeyUsage"),
     ],
     "tls": [
-        ("keyUsage=critical,digitalSignature,dataEncipherment", GOOD["tls"][1]),
+        ("keyUsage=critical,digitalSignature,dataEncipherment,cRLSign", GOOD["tls"][1]),
+        ("keyUsage=critical,nonRepudiation,dataEncipherment", GOOD["tls"][1]),
         ("keyUsage=critical,digitalSignature,keyEncipherment", "extendedKeyUsage=serverAuth,ipsecIKE"),
         ("keyUsage=critical,digitalSignature,keyCertSign", GOOD["tls"][1]),
         (GOOD["tls"][0], "extendedKeyUsage=serverAuth,codeSigning"),
@@ -187,7 +190,7 @@ TOO_MUCH = {
 }
 
 
-@pytest.mark.parametrize("bit", ["keyEncipherment", "keyAgreement"])
+@pytest.mark.parametrize("bit", ["keyEncipherment", "keyAgreement", "dataEncipherment,keyAgreement", FREEIPA_BITS])
 def test_an_ordinary_tls_certificate_is_installed(case: Certified, bit: str) -> None:
     issued = case.issue("tls", f"keyUsage=critical,digitalSignature,{bit}", GOOD["tls"][1])
     assert case.run(case.item("tls", issued=issued))["changed"]
@@ -224,6 +227,19 @@ def test_what_belongs_to_another_key_or_issuer_is_refused(case: Certified) -> No
         with pytest.raises(CertificateRefused):
             case.run(case.item("mail", issued=issued, issued_by=issuer))
     assert case.read_pem("mail") is None
+
+
+@pytest.mark.parametrize(
+    ("requested", "subject", "is_reported"),
+    [("CN=TLS.example.com", "/", False), ("CN=tls", "/", True), ("CN=tls.example.com", "/CN=other", True)],
+)
+def test_a_ca_may_omit_a_common_name_that_is_an_alternative_name(
+    case: Certified, requested: str, subject: str, is_reported: bool
+) -> None:
+    case.request("tls", subject=requested)
+    issued = signed_by_openssl(case.made, (case.host.folder / "tls.csr").read_text(), "-subj", subject)
+    done = case.run(case.item("tls", subject=requested, issued=issued))
+    assert done["changed"] and ("the subject is" in str(done.get("warnings"))) == is_reported
 
 
 def test_names_that_the_issuer_changed_are_told_and_not_asked_for_again(case: Certified) -> None:

@@ -193,6 +193,8 @@ def test_purposes(usage: str, key_usage: list, purposes: list, broken: list[str]
     [
         (["digitalSignature", "keyEncipherment"], ["serverAuth"], True),
         (["digitalSignature", "keyAgreement"], ["1.3.6.1.5.5.7.3.2"], True),
+        (["digitalSignature", "dataEncipherment"], ["serverAuth"], True),
+        (["digitalSignature", "nonRepudiation"], ["serverAuth", "clientAuth"], True),
         ((), ["serverAuth"], True),
         (["digitalSignature"], ["serverAuth", "clientAuth"], False),
         (["keyEncipherment"], ["emailProtection"], False),

@@ -238,7 +238,7 @@ def test_ambiguous_keys_are_commented_out(etc, tmp_path):
     concatenate_files(etc / "copy.pem", issue(etc / "copied", *TLS).key)
     issue(etc / "dual", TLS[0], "extendedKeyUsage=emailProtection", algorithm=RSA)
     os.link(issue(etc / "linked", *TLS).key, tmp_path / "link")
-    issue(etc / "mixed", "keyUsage=digitalSignature,nonRepudiation", TLS[1])
+    issue(etc / "mixed", "keyUsage=digitalSignature,nonRepudiation", "extendedKeyUsage=clientAuth")
     issue(etc / "odd-name", *TLS, "subjectAltName=RID:1.2.3")
     issue(etc / "second", *TLS, key=issue(etc / "twice", *TLS).key)
     (etc / "vpn.conf").write_text(f"port 1194\n<key>\n{issue(tmp_path / 'vpn', *TLS).key.read_text()}</key>\n")
