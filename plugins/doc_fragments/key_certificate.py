@@ -52,8 +52,8 @@ options:
         description:
           - The issuer to use if the certificate is missing, in the same format as C(keyops_issuer) of the role
             P(keyops.lifecycle.certify#role). It is not sent to the host.
-          - The module directly supports a CA whose key file is on the controller, the PKI secrets engine, and an ACME
-            server with C(webroot).
+          - The module directly supports a CA whose key file is on the controller, the PKI secrets engine, AD CS, and an
+            ACME server with C(webroot).
           - Other issuers require additional tasks, which that role provides. Their CSRs are returned in C(waiting).
         type: dict
       issued:

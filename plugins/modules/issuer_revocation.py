@@ -14,6 +14,7 @@ description:
   - Runs on the controller only. The playbooks C(compromise) and C(retire_host) use it for each issuer of the inventory.
   - Certificates of other issuers are reported and skipped.
   - This module cannot run the file C(revoke) of an issuer of the kind C(tasks). Those playbooks and C(people) do.
+  - An issuer of the kind C(adcs) cannot revoke. Its certificates fail, with the C(certutil) command as their problem.
   - With O(vault), an C(authority) signs no CRL if the vault notes a revocation that its records lack.
 options:
   issuer:

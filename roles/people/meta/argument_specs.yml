@@ -61,8 +61,10 @@ argument_specs:
         description:
           - The issuer for keys that have a C(request). An item of C(keyops_keys) can override it with C(issuer), or disable it
             with C(issuer=false). Without an issuer, you obtain the certificates yourself.
-          - Set exactly one of C(acme), C(pki), C(authority), C(tasks) and C(self_signed).
+          - Set exactly one of C(acme), C(adcs), C(pki), C(authority), C(tasks) and C(self_signed).
           - C(acme) is an ACME server, as in the option C(acme) of the module acme_order.
+          - C(adcs) is Active Directory Certificate Services. It requires C(url) and C(template), and accepts C(ca_cert). It logs in
+            with C(username) and C(password), or else with Kerberos.
           - C(pki) is a PKI engine of a vault server. It requires C(role), and accepts C(mount) (default V(pki)), C(days), and
             C(vault) for a server or credential other than C(keyops_vault).
           - C(authority) is a CA whose key is in a file or on a token. It requires C(key) and C(certificate), and accepts the

@@ -179,6 +179,7 @@ _OTHER_PREREQUISITES = {
         partial(_tool_reports_available, "vendor-library", "--available"),
     ),
     "actionlint": Prerequisite("actionlint", f"put it on the PATH, or {_FROM_CONDA_FORGE}", _has_actionlint),
+    "kerberos": Prerequisite("MIT Kerberos", _FROM_CONDA_FORGE, partial(_has_conda_program, "kerberos-*/sbin/krb5kdc")),
     "windows-python": Prerequisite(
         "Python for Windows", _FROM_CONDA_FORGE, partial(_has_conda_program, "wine/python/python.exe")
     ),
