@@ -160,6 +160,18 @@ class CaRow(TypedDict):
     mount: str | None
 
 
+class HeldRequestRow(TypedDict):
+    """A request that a CA holds for approval, or has denied."""
+
+    host: str
+    #: The key's reference, or the ID of the person whose file waits for it.
+    subject: str
+    reference: str
+    since: str
+    #: ``pending`` or ``denied``.
+    state: str
+
+
 class CertificateSummary(TypedDict):
     """The certificates of the inventory's hosts. The lists of certificates have only the first few."""
 
@@ -175,6 +187,7 @@ class CertificateSummary(TypedDict):
     unverified: list[InstalledRow]
     former_ca: list[InstalledRow]
     outdated_crls: list[InstalledRow]
+    held_requests: list[HeldRequestRow]
     cas: list[CaRow]
     unrecorded_hosts: list[str]
 
@@ -201,6 +214,7 @@ class DeliveredSummary(TypedDict):
     to_replace_count: int
     to_replace: list[DeliveredRow]
     next_to_expire: list[DeliveredRow]
+    held_requests: list[HeldRequestRow]
 
 
 class VolumeRow(TypedDict):

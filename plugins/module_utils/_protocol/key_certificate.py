@@ -63,6 +63,21 @@ class RefusalNote(TypedDict):
     reply: str
 
 
+class HeldNote(TypedDict):
+    """The host's note of a request that the CA holds or has denied. Without one, all members but ``path`` are empty."""
+
+    #: The path of the note.
+    path: str
+    #: The digest of what was requested from which issuer.
+    order: str
+    #: The CA's name for the request.
+    reference: str
+    #: The CA's reason; empty while the request is pending.
+    denial: str
+    #: When the request was submitted.
+    since: str
+
+
 class UninstalledCertificate(TypedDict):
     """A certificate that was issued for a path and is not in use. Without one, all members but ``path`` are empty."""
 
@@ -82,7 +97,7 @@ class InspectionRow(TypedDict):
 
     request: str
     certificate: str
-    #: The certificates in the file with the suffix ``ISSUED_SUFFIX``.
+    #: The certificates in the file with the suffix ``ISSUED_SUFFIX``, or its answer "pending" or "denied".
     issued: str
     #: SHA-256 of the certificate file.
     digest: str
@@ -92,6 +107,7 @@ class InspectionRow(TypedDict):
     asked: str
     issuer_id: str
     refused: RefusalNote
+    held: HeldNote
     uninstalled: UninstalledCertificate
     key_id: str
     #: Whether another tool generated the key and installed its certificate.
@@ -138,6 +154,8 @@ class WriteRequest(TypedDict):
     #: The certificate paths for which the user's tasks will write such a file, to a directory that is missing.
     prepare: list[str]
     refused: list[RefusedCertificate]
+    #: By certificate path, the notes to store.
+    held: dict[str, HeldNote]
 
 
 #: The note of each refused certificate, by its ``path``.
@@ -213,6 +231,17 @@ class CertificateSummary(TypedDict):
     extended_key_usage: list[str] | None
 
 
+class HeldRow(TypedDict):
+    """A request that the CA holds for approval, or has denied."""
+
+    #: ``pending`` or ``denied``.
+    state: str
+    reference: str
+    since: str
+    #: Whether the key has no certificate, or one that is overdue.
+    urgent: bool
+
+
 class Row(CertificateSummary):
     """An item of the return value ``results``."""
 
@@ -225,6 +254,7 @@ class Row(CertificateSummary):
     key_id: str | None
     usage: str | None
     request: str | None
+    held: HeldRow | None
     error: ErrorRow | None
 
 

@@ -5,7 +5,7 @@
 
 An error in the files of one item is reported in its row, and does not stop the other items.
 
-Step ``look``: only certificates and CSRs leave the host, whatever the paths point to.
+Step ``look``: only certificates, CSRs and the answers of issuers leave the host, whatever the paths point to.
 
 Step ``write``: a file is replaced atomically, and only if it is unchanged since the inspection. Its old certificate is
 backed up first (installed_certificates.py). Refused certificates are stored, too (refused_certificates.py), and so are
@@ -30,6 +30,7 @@ from dataclasses import dataclass, field, replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
     certificate_files,
+    held_requests,
     installed_certificates,
     new_directories,
     own_files,
@@ -96,10 +97,13 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         return FlowResult(False, [_inspect_item(item, state_dir) for item in items])
 
     request = task.read_relay(protocol.WRITE)
+    for path, held in request["held"].items():
+        held_requests.store(state_dir, path, held)
     notes: protocol.WriteReply = {}
     for refused in request["refused"]:
         refused_certificates.store(state_dir, refused)
         uninstalled_certificates.remove(state_dir, refused["path"])
+        held_requests.remove(state_dir, refused["path"])
         notes[refused["path"]] = refused_certificates.read_note(state_dir, refused["path"])
 
     items_by_path = {item["certificate"]: item for item in items}
@@ -111,6 +115,7 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         else:
             refused_certificates.remove_note(state_dir, row["path"])
             uninstalled_certificates.remove(state_dir, row["path"])
+            held_requests.remove(state_dir, row["path"])
 
     failed_paths = {row["path"] for row in rows if row["error"]}
     for path in request["remove"]:
@@ -239,6 +244,7 @@ def _inspect_item(item: protocol.KeyItem, state_dir: str) -> protocol.Inspection
             "asked": "",
             "issuer_id": "",
             "refused": {"path": "", "order": "", "serial": "", "problem": "", "reply": ""},
+            "held": held_requests.build_empty(),
             "uninstalled": {"path": "", "content": "", "asked": "", "issuer_id": "", "restored": ""},
             "key_id": "",
             "foreign_key": False,
@@ -276,6 +282,7 @@ def _read_item(item: protocol.KeyItem, state_dir: str) -> protocol.InspectionRow
         "asked": note.asked if note else "",
         "issuer_id": note.issuer_id if note else "",
         "refused": refused_certificates.read_note(state_dir, item["certificate"]),
+        "held": held_requests.read(state_dir, item["certificate"]),
         "uninstalled": uninstalled_certificates.read(state_dir, item["certificate"]),
         "key_id": facts.key_id if facts else "",
         "foreign_key": note is None and facts is not None and facts.bound_usage is None,
@@ -375,13 +382,15 @@ def _read_ca_reply(path: str) -> CertificateFile | None:
 def _read_issued_file(path: str) -> str:
     """Return as PEM the certificates that the user's Ansible tasks saved from a CA, or "" without a file.
 
-    Other content, such as an error page, gives ``unreadable``, so that only this key fails.
+    The answers "pending" and "denied" are returned as text. Other content, such as an error page, gives
+    ``unreadable``, so that only this key fails.
     """
     reply = certificate_files.read_ca_reply(path)
     if reply is None:
         return ""
     if reply.problem and reply.file.content.strip() and not pem.has_private_key_label(reply.file.content):
-        return "unreadable"
+        answer = held_requests.parse_answer(reply.file.content.decode(errors="replace"))
+        return " ".join(answer) if answer else "unreadable"
     _check_kind(reply, path, certificate_parts.CERTIFICATE)
     return reply.text
 
@@ -407,6 +416,7 @@ def install(item: protocol.KeyItem, content: str, state_dir: str, warnings: list
     (row,) = _install_certificates([new], {path: item}, state_dir, warnings)
     if not row["error"]:
         uninstalled_certificates.remove(state_dir, path)
+        held_requests.remove(state_dir, path)
     return row
 
 

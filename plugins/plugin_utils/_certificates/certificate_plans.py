@@ -21,6 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
     CertificateSummary,
+    HeldNote,
+    HeldRow,
     InspectionRow,
     KeyItem,
     RefusalNote,
@@ -70,6 +72,7 @@ class CertificatePlan:
         backup_path: The path of the host's backup of the replaced certificate, if any.
         reply: The issuer's reply, if it was called or found unusable in this task, or the certificate that the host
             has kept from an earlier reply.
+        held: The note of the request for this certificate, if the CA holds it or has denied it (held_orders.py).
         error: Why the item cannot be processed, or its new certificate is not installed.
     """
 
@@ -85,16 +88,18 @@ class CertificatePlan:
     warnings: tuple[str, ...] = ()
     backup_path: str | None = None
     reply: IssuerReply | None = field(default=None, repr=False)
+    held: HeldNote | None = None
     error: ErrorRow | None = None
 
     @property
     def needs_certificate(self) -> bool:
         """Whether a new certificate must be obtained for the key, because it has none that can be kept.
 
-        It is False after an error, and if the CA has answered the same CSR with a certificate that failed validation.
+        It is False after an error, if the CA has answered that the request is pending, and if it has answered the same
+        CSR with a certificate that failed validation.
         """
-        has_issuer_failed = bool(self.reply and self.reply.error)
-        return bool(self.problem) and not (self.refusal or self.error or has_issuer_failed)
+        is_withheld = bool(self.reply and (self.reply.error or self.reply.pending))
+        return bool(self.problem) and not (self.refusal or self.error or is_withheld)
 
     @property
     def is_renewal(self) -> bool:
@@ -129,7 +134,7 @@ class CertificatePlan:
             replaces=self.item["replaces"],
             usage=usage,
             certificate=self.item["certificate"],
-            reference="",
+            reference=self.held["reference"] if self.held else "",
         )
 
 
@@ -265,7 +270,7 @@ def validate_new_certificate(plan: CertificatePlan, policy: object) -> Certifica
     return replace(plan, new_certificate=certificate, warnings=plan.warnings + tuple(warnings))
 
 
-def build_row(plan: CertificatePlan, check_mode: bool, error: ErrorRow | None) -> Row:
+def build_row(plan: CertificatePlan, check_mode: bool, error: ErrorRow | None, held: HeldRow | None) -> Row:
     """Return one key's entry in the result of key_certificate, which describes its new or current certificate.
 
     The entry includes the CSR, unless that contains a challenge password.
@@ -282,6 +287,7 @@ def build_row(plan: CertificatePlan, check_mode: bool, error: ErrorRow | None) -
         "key_id": None,
         "usage": plan.item["usage"],
         "request": None,
+        "held": held,
         "error": error,
         **summary,
     }

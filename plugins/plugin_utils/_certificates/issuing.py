@@ -24,12 +24,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 
 @dataclass(frozen=True)
 class IssuerReply:
-    """An issuer's reply to one CSR: certificates as text, or an error."""
+    """An issuer's reply to one CSR: certificates as text, the reference of a pending request, or an error.
+
+    Attributes:
+        is_denied: The error is the reason for which the CA has denied the request.
+    """
 
     issued: str = ""
     issued_by: str | None = None
     error: str = ""
     error_class: str = ""
+    pending: str = ""
+    is_denied: bool = False
 
 
 @_sync_points.afterwards()
@@ -54,6 +60,9 @@ def submit(issuer: Mapping[str, Any], orders: Sequence[Order], context: IssuerCo
         issued = row.get("issued")
         if issued:
             replies.append(IssuerReply(issued, row.get("issued_by")))
+        elif row.get("pending"):
+            replies.append(IssuerReply(pending=row["pending"]))
         else:
-            replies.append(IssuerReply(error=row["error"], error_class=error_class))
+            is_denied = row.get("is_denied", False)
+            replies.append(IssuerReply(error=row["error"], error_class=error_class, is_denied=is_denied))
     return replies

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import Row
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses, issued
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
@@ -22,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.o
     Certificate,
     ObservedKeys,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -59,13 +61,23 @@ def _read_recipients(installed: issued.IssuedCertificate) -> str:
     return " ".join(sorted(email_addresses.parse(facts.der)))
 
 
-def record_new_certificates(vault: Vault | None, host: str, texts: Mapping[str, str]) -> list[str]:
-    """Record the PEM certificates that were installed for recorded keys, and return warnings."""
+def record_new_certificates(
+    vault: Vault | None, host: str, texts: Mapping[str, str], rows: Iterable[Row] = ()
+) -> list[str]:
+    """Record the PEM certificates that were installed for recorded keys, and the held requests in ``rows``.
+
+    Returns:
+        Warnings.
+    """
+    held = {row["key"]: HeldRequest.of(row["held"]) for row in rows if row["key"] and row["held"]}
 
     def change(keys: ObservedKeys) -> None:
-        observed_keys.respell(keys, texts)
+        observed_keys.respell(keys, [*texts, *held])
         for key in keys.keys() & texts.keys():
             keys[key].certificate = read_certificate(texts[key])
             keys[key].is_pending = keys[key].has_services
+            keys[key].held = None
+        for key in keys.keys() & held.keys():
+            keys[key].held = held[key]
 
-    return observed_keys.update(vault, host, change) if texts else []
+    return observed_keys.update(vault, host, change) if texts or held else []

@@ -158,6 +158,11 @@ class Declaration:
         return unknown_names.are_in(self.options)
 
     @property
+    def has_services(self) -> bool:
+        """Whether the item names a service that uses the key."""
+        return any(self.written.get(name) for name in ("reload", "restart", "verify"))
+
+    @property
     def has_trust_files(self) -> bool:
         """Whether the key is to exist, and has ``ca_file`` or ``crl_file``."""
         return bool(self.written.get("ca_file") or self.written.get("crl_file")) and not self.is_absent

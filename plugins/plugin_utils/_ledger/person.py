@@ -20,6 +20,7 @@ from dataclasses import dataclass, field, replace
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Chain
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
 
 #: The reasons for a revocation, as the issuers take them.
 KEY_COMPROMISE = "keyCompromise"
@@ -102,6 +103,7 @@ class Delivery:
         digest: The SHA-256 digest of the file.
         file: The path on the station from which the file is taken; likewise ``page``.
         waiting: Those of the two paths that the last run has found on the station.
+        held: In the stage STARTED, the requests that the CA holds for approval or has denied.
         is_withdrawn: Whatever has not been taken is deleted, and the stage no longer advances.
     """
 
@@ -121,6 +123,7 @@ class Delivery:
     file: str = ""
     page: str = ""
     waiting: tuple[str, ...] = ()
+    held: tuple[HeldRequest, ...] = ()
     is_withdrawn: bool = False
 
     @property

@@ -16,6 +16,7 @@
    files stay, and an event is logged if there is a vault. Hosts that share a decryption key install the same
    certificate (shared_certificates.py). One from a banned or revoked CA is dropped (revoked_issuers.py).
 6. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes.
+7. The CA may hold a request for approval, or deny it. Neither is submitted again (held_orders.py).
 
 A failure of one item never stops the others. The task fails at the end, and names each.
 """
@@ -29,6 +30,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
+    held_requests,
     refused_certificates,
     uninstalled_certificates,
 )
@@ -61,6 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     certificate_failures,
     certificate_plans,
+    held_orders,
     issuers,
     issuing,
     observed_certificates,
@@ -103,12 +106,14 @@ _INSPECTION_FIELDS = {
     "key_id": str,
     "foreign_key": bool,
     "refused": dict,
+    "held": dict,
     "uninstalled": dict,
     "lacks_issued_directory": bool,
     "now": str,
     **dict.fromkeys(_INSPECTION_ERRORS, object),
 }
 _REFUSAL_NOTE_FIELDS = {"path": str, **refused_certificates.NOTE_FIELDS}
+_HELD_NOTE_FIELDS = {"path": str, **held_requests.FIELDS}
 _UNINSTALLED_FIELDS = {"path": str, **uninstalled_certificates.FIELDS}
 
 
@@ -185,6 +190,7 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
         context = IssuerContext(host.vault, host.playbook_dir, job.call, warnings)
         plans = subject_keys.verify_possession(plans, job.call)
         plans = _call_issuers(plans, context)  # 4
+        plans = [held_orders.settle(plan) for plan in plans]  # 7
 
     plans = [certificate_plans.validate_new_certificate(plan, host.policy) for plan in plans]  # 5
     if not host.check_mode:
@@ -195,11 +201,13 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
         plans = _write_certificates(job, plans, warnings)
         if has_new_refusal:
             _log_refusals(host, plans)
-        if not job.is_observed_later:
-            new = _list_installed([plan for plan in plans if plan.new_certificate])
-            warnings += observed_certificates.record_new_certificates(host.vault, host.name, new)
 
-    return _build_outcome(host, plans, warnings)
+    outcome = _build_outcome(host, plans, warnings)
+    if host.check_mode or job.is_observed_later:
+        return outcome
+    new = _list_installed([plan for plan in plans if plan.new_certificate])
+    further_warnings = observed_certificates.record_new_certificates(host.vault, host.name, new, outcome.rows)
+    return replace(outcome, warnings=[*outcome.warnings, *further_warnings])
 
 
 def _list_installed(plans: Sequence[CertificatePlan]) -> dict[str, str]:
@@ -219,6 +227,9 @@ def _validate_inspection(reply: HostReply[None, protocol.InspectionRow], count: 
             canonical.check_fields(row, _INSPECTION_FIELDS, "a row")
             times.parse(row["now"])
             canonical.check_fields(row["refused"], _REFUSAL_NOTE_FIELDS, "a refusal")
+            canonical.check_fields(row["held"], _HELD_NOTE_FIELDS, "a held request")
+            if row["held"]["order"]:
+                times.parse(row["held"]["since"])
             canonical.check_fields(row["uninstalled"], _UNINSTALLED_FIELDS, "an uninstalled certificate")
             for error in (row["error"], row["target_error"], row["issued_error"]):
                 _validate_error(error)
@@ -247,6 +258,7 @@ def _plan_item(
     try:
         plan = certificate_plans.build_plan(item, inspection, host.check_mode, job.presumes_requests, predicted)
         plan = _reuse_earlier_order(host, plan)
+        plan = held_orders.recall(plan, host.check_mode)
         subject_keys.check_supported(plan, predicted)
         if not host.check_mode:
             certificate_plans.require_certificate_source(plan)
@@ -489,7 +501,7 @@ def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequ
 
     It also covers the files in which the user's own Ansible tasks deliver certificates.
     """
-    request = protocol.WriteRequest(write=[], remove=[], prepare=[], refused=[])
+    request = protocol.WriteRequest(write=[], remove=[], prepare=[], refused=[], held={})
     for plan in plans:
         path = plan.item["certificate"]
         if plan.new_certificate and plan.csr:
@@ -498,8 +510,12 @@ def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequ
             )
             request["write"].append(new)
 
-        # A file from the user's tasks is no longer needed once its certificate is installed or refused.
-        if plan.inspection["issued"] and (plan.new_certificate or plan.refusal):
+        if plan.held and _has_new_note(plan):
+            request["held"][path] = plan.held
+
+        # A file from the user's tasks is no longer needed once its certificate is installed or refused, or it has none.
+        is_answer = held_requests.parse_answer(plan.inspection["issued"]) is not None
+        if plan.inspection["issued"] and (plan.new_certificate or plan.refusal or is_answer):
             request["remove"].append(path)
         if _waits_for_issued_file(plan) and plan.inspection["lacks_issued_directory"]:
             request["prepare"].append(path)
@@ -514,6 +530,11 @@ def _build_write_request(plans: Sequence[CertificatePlan]) -> protocol.WriteRequ
             )
             request["refused"].append(refused)
     return request
+
+
+def _has_new_note(plan: CertificatePlan) -> bool:
+    """Return whether the CA has newly held or denied a key's request."""
+    return plan.held is not None and plan.held != plan.inspection["held"]
 
 
 def _log_refusals(host: ManagedHost, plans: Sequence[CertificatePlan]) -> None:
@@ -538,7 +559,8 @@ def _build_outcome(host: ManagedHost, plans: Sequence[CertificatePlan], task_war
     diff = []
     warnings = list(task_warnings)
     for plan in plans:
-        row = certificate_plans.build_row(plan, host.check_mode, certificate_failures.describe_failure(plan))
+        failure = certificate_failures.describe_failure(plan)
+        row = certificate_plans.build_row(plan, host.check_mode, failure, held_orders.describe(plan))
         rows.append(row)
         if plan.needs_issuer and not host.check_mode:
             batch = registry.load(plan.issuer).compute_batch_id(batch_scope)
@@ -551,7 +573,7 @@ def _build_outcome(host: ManagedHost, plans: Sequence[CertificatePlan], task_war
 
     error = certificate_failures.summarize(plans)
     return Certified(
-        changed=any(row["changed"] for row in rows),
+        changed=any(row["changed"] for row in rows) or any(map(_has_new_note, plans)),
         rows=rows,
         diff=diff,
         warnings=list(dict.fromkeys(warnings)),

@@ -65,7 +65,9 @@ def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
     _create_directories(run, started)
 
     for person, delivery in unfinished:
-        has_new_keys = not delivery.is_history and _is_served(run, person)
+        has_new_keys = not (delivery.is_history or delivery.held) and _is_served(run, person)
+        if any(request.is_denied for request in delivery.held):
+            run.warnings.append(f"{person.id}: the CA has denied a request; run this without --check for the reason")
         if has_new_keys or delivery.stage is Stage.WRITTEN:
             run.changed = True
             run.record_event(summary.describe_delivery(delivery), [person.id])

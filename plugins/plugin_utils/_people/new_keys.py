@@ -28,7 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import held_orders, observed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
@@ -37,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     location_notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import archived_keys, certified_addresses
@@ -67,7 +68,7 @@ class WaitingCsrs:
     Attributes:
         items: For each of those CSRs, its item without the issuer, which may have secrets.
         entries: For each of those CSRs, the position of its entry, which has that issuer.
-        people: The IDs of the people whose files wait for them.
+        people: The IDs of the people whose files wait for them, or for a CA's approval.
     """
 
     rows: list[WaitingRow] = field(default_factory=list)
@@ -117,15 +118,28 @@ def provision(
     if not outcome.fatal:
         _record_owners(run, jobs, key_ids)
     waiting = {row["key"]: row for row in outcome.waiting}
+    # After the errands, a CSR is still among them if its issuer has failed, or has left it pending.
+    unanswered = {
+        key: row
+        for key, row in waiting.items()
+        if issuer_problems is None or key in issuer_problems or not held_orders.is_pending(row["held"])
+    }
     complete = []
+    noted = []
     for job in jobs:
-        problem = _find_error(job, outcome, waiting, issuer_problems)
+        held = _list_held(job, outcome)
+        problem = _find_error(job, outcome, unanswered, issuer_problems)
         if problem:
             run.record_problem(job.person.id, problem)
-        elif any(item["key"] in waiting for item in job.items.values()):
+        elif any(item["key"] in unanswered for item in job.items.values()):
             _add_waiting(run, job, waiting, csrs)
+        elif held:
+            csrs.people.add(job.person.id)
         else:
-            complete.append(job)
+            complete.append(replace(job, delivery=replace(job.delivery, held=())))
+        if held and not outcome.fatal:
+            noted.append(run.people[job.person.normalized_id].with_delivery(replace(job.delivery, held=held)))
+    run.save(noted)
 
     installed = outcome.certified.installed if outcome.certified else {}
     known = delivered_certificates.find(host.vault, list(key_ids.values())) if complete else {}
@@ -157,6 +171,12 @@ def _record_owners(run: PeopleRun, jobs: Sequence[Job], key_ids: Mapping[str, st
                 owners[item["key"]] = job.person.id
     locations = {key_id: location for location, key_id in key_ids.items()}
     owner_notes.record(run.host.vault, run.host.name, locations, owners)
+
+
+def _list_held(job: Job, outcome: PassOutcome) -> tuple[HeldRequest, ...]:
+    """Return the requests for a delivery's keys that the CA holds for approval, or has denied."""
+    keys = {item["key"] for item in job.items.values()}
+    return tuple(HeldRequest.of(row["held"]) for row in outcome.certificate_rows if row["held"] and row["key"] in keys)
 
 
 def _find_error(

@@ -91,6 +91,9 @@ def format_lines(run: PeopleRun) -> list[str]:
     prefix = "(check mode) " if run.host.check_mode else ""
     for event, subjects in run.progress["events"].items():
         lines.append(f"{prefix}{event} ({len(subjects)}): {join_first(subjects, _MAX_NAMED_PEOPLE)}")
+    pending = _list_pending(run)
+    if pending:
+        lines.append(f"Waiting for the CA's approval ({len(pending)}): {join_first(pending, _MAX_NAMED_PEOPLE)}")
     if run.plan.vanished:
         vanished = run.plan.vanished
         lines.append(
@@ -99,6 +102,16 @@ def format_lines(run: PeopleRun) -> list[str]:
     lines += run.progress["instructions"]
     lines += [f"Next: {step}" for step in _list_next_steps(run, totals)]
     return [escape_controls(line) for line in lines]
+
+
+def _list_pending(run: PeopleRun) -> list[str]:
+    """Return each person whose file waits for the CA's approval, with the references of the requests."""
+    described = []
+    for person, delivery in run.list_unfinished():
+        references = [request.reference for request in delivery.held if not request.is_denied]
+        if references:
+            described.append(f"{person.id} (request {' and '.join(references)})")
+    return described
 
 
 def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
@@ -110,6 +123,8 @@ def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
     directory = run.observed.station["directory"]
     if totals["failed"]:
         yield "correct what the error below names, and run this again."
+    if _list_pending(run):
+        yield "have the requests approved at the CA, and run this again."
     if totals["files"]:
         files = posixpath.join(directory, protocol.FILES)
         yield f"move the {totals['files']} file(s) out of {run.host.name}:{files}, and send each to its person."

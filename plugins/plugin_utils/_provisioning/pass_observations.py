@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.o
     ObservedKey,
     ObservedKeys,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
@@ -53,7 +54,7 @@ class PassObservations:
         else:  # the role certify only installs certificates
             new = {key: text for key, text in self.certificates.items() if key in certified}
             in_use = {key: text for key, text in new.items() if not KeyLocation.parse(key).is_successor}
-            warnings = observed_certificates.record_new_certificates(vault, host, in_use)
+            warnings = observed_certificates.record_new_certificates(vault, host, in_use, self.outcome.certificate_rows)
         issuers = {str(item["key"]): item["issuer"] for item in self.params["certify"] if item["key"] in certified}
         return warnings + issuer_upkeep.record_dates(issuers, vault, playbook_dir)
 
@@ -65,6 +66,7 @@ class PassObservations:
         served = {item["key"] for item in self.params["serve"]}
         with_crls = {item["key"] for item in self.params["serve"] if item["crl_file"]}
         certified = self._list_certified()
+        requests = {row["key"]: row for row in self.outcome.certificate_rows if row["problem"]}
         observed_keys.respell(keys, [item["key"] for item in self.params["generate"]])
         for item in self.params["generate"]:
             key = item["key"]
@@ -88,6 +90,11 @@ class PassObservations:
             previous = observed.certificate
             text = self.certificates.get(key, "") if key_ids[key] else ""
             observed.set_certificate(observed_certificates.read_certificate(text, key_ids[key]))
+            held = requests[key]["held"] if key in requests else None
+            if held:
+                observed.held = HeldRequest.of(held)
+            elif key in requests or observed.certificate != previous:  # otherwise a rotation's request stands
+                observed.held = None
             row = self.service_rows.get(key)
             if row and key not in certified:
                 observed.is_pending = bool(row["pending"] or row["error"])

@@ -11,6 +11,7 @@ passes through ``_sanitize``.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any, Literal
@@ -30,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_ki
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.failure_lines import shorten
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.key_outcomes import Outcome, read_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.play_hosts import Host
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import screen
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.volume_states import FAILING
 
 _MAX_FAILURES = 25
@@ -109,6 +111,7 @@ def read(playbook: str, hosts: Iterable[Host], own: Host, evaluate: Callable[[st
 def read_hosts(playbook: str, hosts: Iterable[Host]) -> JobResult:
     """Return the result of a playbook that works on the keys of each host."""
     counts = dict.fromkeys(("hosts", "failed_hosts", "changed", "unfinished"), 0)
+    pending = 0
     failures: list[Failure] = []
     for host in hosts:
         outcomes = read_outcomes(host.variables, [playbook], check_mode=False, explain=True, failure=host.failure)
@@ -116,10 +119,15 @@ def read_hosts(playbook: str, hosts: Iterable[Host]) -> JobResult:
         counts["hosts"] += 1
         counts["changed"] += len({_name_key(outcome) for outcome in of_keys if not outcome.undone})
         counts["unfinished"] += len({_name_key(outcome) for outcome in of_keys if outcome.undone})
+        pending += len({_name_key(outcome) for outcome in of_keys if outcome.is_pending})
         if host.has_failed:
             counts["failed_hosts"] += 1
             failures += _list_host_failures(host, outcomes)
-    return JobResult(playbook, "failed" if failures else "done", counts, failures)
+    if pending:
+        counts["pending"] = pending
+    if failures:
+        return JobResult(playbook, "failed", counts, failures)
+    return JobResult(playbook, "waiting" if pending else "done", counts)
 
 
 def _name_key(outcome: Outcome) -> str:
@@ -215,6 +223,7 @@ def read_status(host: Host) -> JobResult:
 
     counts = {**registered["status"]["counts"], "unprotected_volumes": registered["unprotected_volumes"]}
     counts["missing"] = len(registered["status"].get("differences", ()))
+    counts.update(Counter(row["state"] for row in screen.list_held_requests(registered["status"])))
     if not host.has_failed:
         return JobResult("status", "done", counts)
     failures = list(_list_status_failures(registered["status"])) or [_read_task_failure(registered)]

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.held_requests import PENDING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
@@ -56,6 +57,8 @@ class Outcome:
     is_lost: bool = False
     #: Whether its row names a ``ca_file`` or ``crl_file``, and no key.
     is_about_file: bool = False
+    #: Whether the key waits for a CA's approval.
+    is_pending: bool = False
 
 
 def read_outcomes(
@@ -205,8 +208,19 @@ def _read_provision_steps(variables: Mapping[str, Any]) -> Iterator[Outcome]:
     for key in result.get("without_request", ()):
         yield Outcome({"key": key}, "NOT certified (it has no request; move subject into request)", True)
     for row in certificate_rows:
-        if row["problem"]:
+        if _is_pending(row) and row["key"] not in result.get("uncertified", ()):
+            yield Outcome(row, f"NOT certified ({_describe_request(row)})", True, is_pending=True)
+        elif row["problem"]:
             yield Outcome(row, "certified" if row["changed"] else "NOT certified", not row["changed"])
+
+
+def _is_pending(row: Mapping[str, Any]) -> bool:
+    """Return whether a row of key_certificate, or an outcome of rotated_keys, waits for the CA's approval."""
+    return bool(row.get("held")) and row["held"]["state"] == PENDING
+
+
+def _describe_request(row: Mapping[str, Any]) -> str:
+    return f"request {row['held']['reference']} waits for the CA's approval"
 
 
 def _read_archive(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
@@ -250,7 +264,7 @@ def _read_rotate(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Ou
         elif outcome.get("outcome") != "delivered":
             problem = _describe_unrotated(row, outcome)
             if problem:
-                yield Outcome(row, problem, True, outcome.get("error"))
+                yield Outcome(row, problem, True, outcome.get("error"), is_pending=_is_pending(outcome))
     for key, action in result.get("recorded", {}).items():
         text = "archived again" if action == "archived" else "added to the signing register"
         yield Outcome(rows.get(key, {"key": key}), text)
@@ -271,6 +285,8 @@ def _describe_unrotated(row: Mapping[str, Any], outcome: Mapping[str, Any]) -> s
         cause = "other hosts share it"
     elif outcome.get("error"):
         cause = outcome["error"]["class"]
+    elif _is_pending(outcome):
+        cause = _describe_request(outcome)
     elif outcome.get("outcome") in _CAUSES:
         cause = _CAUSES[outcome["outcome"]]
     if row["state"] in ("current", None):

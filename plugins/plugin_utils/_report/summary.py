@@ -107,6 +107,9 @@ def _find_next_step(hosts: Sequence[Host], keys: Keys, check_mode: bool) -> str 
     if classes:
         return _AFTER_ANY_ERROR
 
+    undone = [outcome for outcomes in keys.values() for outcome in outcomes if outcome.undone]
+    if undone and all(outcome.is_pending for outcome in undone):
+        return "have the requests approved at the CA, and run this playbook again"
     if _count_keys(keys, undone=True):
         return "check the unfinished keys above"
     if not _count_keys(keys, undone=False):

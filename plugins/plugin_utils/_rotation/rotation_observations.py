@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.o
     ObservedKey,
     ObservedKeys,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
@@ -131,6 +132,7 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
     if state.inspections.rows[key]["is_restored"]:
         observed.set_rolled_back()
     _apply_ca_change(state, key, observed)
+    _apply_held_request(state, key, observed)
 
     requests = state.progress.requests
     is_renewed = state.progress.of(key).outcome == "renewed" and key in requests.served
@@ -141,6 +143,15 @@ def _apply_inspection(state: RotationState, key: str, observed: ObservedKey) -> 
         observed.is_pending = bool(row["pending"] or row["error"])
     elif not observed.has_services:
         observed.is_pending = state.inspections.rows[key]["state"] == "switched"
+
+
+def _apply_held_request(state: RotationState, key: str, observed: ObservedKey) -> None:
+    """Note the request that the CA holds. A key that has failed before its issuer was asked keeps the last finding."""
+    progress = state.progress.of(key)
+    if progress.held:
+        observed.held = HeldRequest.of(progress.held)
+    elif not progress.error:
+        observed.held = None
 
 
 def _apply_ca_change(state: RotationState, key: str, observed: ObservedKey) -> None:

@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pro
     PassSettings,
     ProvisioningPass,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import pending_orders, rotation_steps
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import ModuleLists
@@ -114,6 +114,8 @@ def _concatenate(lists: Sequence[ModuleLists]) -> ModuleLists:
 def _evaluate_tasks(state: RotationState, key: PlannedKey) -> None:
     """Stop a key for which the tasks of an earlier round have provided no usable certificate."""
     if state.is_waiting_for_issuer(key.key) or key.plan.step is NextStep.SWITCH:
+        return
+    if pending_orders.stop_if_pending(state, key):
         return
     problem = key.row["problem"] or f"{key.inspected.item['certificate']} is unchanged"
     source = state.params["certify_tasks"] if state.needs_own_tasks(key.key) else "Its issuer"
@@ -221,6 +223,8 @@ def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome
         if row["action"] == "created" and row["key_id"]:
             progress.fresh_key_ids.append(row["key_id"])
 
+    for certified in outcome.certificate_rows:
+        progress.of(owners[str(certified["key"])]).held = certified["held"]
     for waiting in outcome.waiting:
         key = state.planned[owners[str(waiting["key"])]]
         replaces = key.inspected.advice.get("renewal_id")
@@ -229,7 +233,7 @@ def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome
         progress.of(key.key).asked = state.connection.fingerprints[key.key]
 
     for key in planned:
-        if progress.of(key.key).asked:
+        if progress.of(key.key).asked or pending_orders.stop_if_pending(state, key):
             continue
         if key.plan.step is NextStep.CERTIFY:
             state.mark_replaced(key.key, "renewed")

@@ -19,6 +19,7 @@ from typing import Any, TypedDict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import HeldRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_lineages
@@ -75,6 +76,7 @@ class KeyProgress:
         is_replaced: This run has given the key a successor or a certificate, and gives it no other.
         asked: The fingerprint of the key's files when tasks were asked for its certificate.
         refusal: Why those tasks have failed, if they have.
+        held: The request for its next certificate, if the CA holds it for approval or has denied it.
         is_confirmed: Its services have been observed with the key in use.
         is_served: The role services has been asked to bring the key's present files into service.
         is_shown: Its plan has been printed.
@@ -90,6 +92,7 @@ class KeyProgress:
     is_replaced: bool = False
     asked: str | None = None
     refusal: str | None = None
+    held: HeldRow | None = None
     is_confirmed: bool = False
     is_served: bool = False
     is_shown: bool = False
@@ -203,6 +206,7 @@ def resume(previous: Mapping[str, Any], services: Mapping[str, Collection[str]])
 
     certify_problems = previous["certify_problems"]
     for row in requests.waiting:
+        progress.of(row["declared_key"]).held = previous.get("held", {}).get(row["key"])
         if row["key"] in certify_problems:
             message = f"No certificate for {row['key']}: {certify_problems[row['key']]}"
             progress.of(row["declared_key"]).refusal = message

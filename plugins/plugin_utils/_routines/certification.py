@@ -9,11 +9,12 @@ Every key that can be served is served. Each of the others gets its own problem.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, IssuerRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import HeldRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.tasks_issuer import (
     TasksIssuer,
@@ -64,6 +65,7 @@ class Certification:
 
     Attributes:
         certified: The keys that have got a certificate.
+        held: By key, its request that the CA holds for approval or has denied.
         problems: By key, the first problem of each that has failed.
     """
 
@@ -76,6 +78,7 @@ class Certification:
     ) -> None:
         """Prepare to certify keys. ``creates_cas`` is true if the run also provisions the CAs that are declared."""
         self.certified: list[str] = []
+        self.held: dict[str, HeldRow] = {}
         self.problems: dict[str, Problem] = {}
         self._run = run
         self._default_issuer = default_issuer
@@ -84,6 +87,7 @@ class Certification:
 
     def obtain(self, csrs: Sequence[WaitingCsr]) -> None:
         """Have these CSRs signed, and install the certificates."""
+        self.held.update({csr.row["key"]: csr.row["held"] for csr in csrs if csr.row["held"]})
         tickets: list[tuple[_Order, Ticket[Any]]] = []
         acme_orders = []
         for group, orders in self._group_by_issuer(csrs):
@@ -113,6 +117,14 @@ class Certification:
         if not described:
             return None
         return problems.read({"error_class": IssuerRefused.__name__, **problems.build_result(described)})
+
+    def update_rows(self, rows: Iterable[MutableMapping[str, Any]], csrs: Iterable[WaitingCsr]) -> None:
+        """Put the CAs' latest answers in the rows of key_certificate for which these CSRs have waited."""
+        # A staged key waits under another path than that of its item.
+        paths = {csr.row.get("declared_key", csr.row["key"]): csr.row["key"] for csr in csrs}
+        for row in rows:
+            if row["key"] in paths:
+                row["held"] = self.held.get(paths[row["key"]])
 
     def list_causes(self) -> dict[str, str]:
         """Return, by key, why it has failed."""
@@ -149,6 +161,7 @@ class Certification:
             "usage": row["usage"],
             "request": row["path"],
             "certificate": row["issued_path"],
+            "reference": row["held"]["reference"] if row["held"] else "",
         }
         return self._run.send(kinds.RunIssuerTasks(path=str(path), variables={"keyops_to_certify": to_certify}))
 
@@ -226,6 +239,9 @@ class Certification:
         self.certified += [row["key"] for row in rows if row["changed"]]
         failure = problems.read(result)
         for row in rows:
+            self.held.pop(row["key"], None)
+            if row["held"]:
+                self.held[row["key"]] = row["held"]
             if row["error"]:
                 self._fail(row["key"], problems.reword(failure, row["error"]["message"]))
         if result.get("failed") and not rows:

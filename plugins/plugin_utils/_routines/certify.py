@@ -11,6 +11,8 @@ from typing import Any, TypedDict
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import pending_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
@@ -31,6 +33,7 @@ class Certify(Routine[Inputs]):
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
         self._result: TaskResult = {}
+        self._urgent: list[Problem] = []
         self._certification = Certification(run, inputs["issuer"])
 
     def proceed(self) -> None:
@@ -53,7 +56,11 @@ class Certify(Routine[Inputs]):
             position = positions[row["certificate"]]
             csrs.append(WaitingCsr(row, self.inputs["keys"][position], position))
         self._certification.obtain(csrs)
+        rows = self._result.get("results", ())
+        self._certification.update_rows(rows, csrs)
+        rows = [row for row in rows if row["key"] not in self._certification.problems]
+        self._urgent = list(pending_requests.list_problems(rows, declared).values())
 
     def build_result(self) -> TaskResult:
-        found = [problems.find(self._result), self._certification.build_problem()]
+        found = [problems.find(self._result), self._certification.build_problem(), *self._urgent]
         return {**select_values(self._result), **problems.build_result(list(filter(None, found)))}

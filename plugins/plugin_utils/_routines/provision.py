@@ -29,7 +29,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration impo
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, order, problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import declared_csrs, services
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import (
+    declared_csrs,
+    pending_requests,
+    services,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
@@ -70,6 +74,7 @@ class Provision(Routine[Inputs]):
             return
         self._provision()  # 2
         self._certify()  # 3
+        self._fail_for_urgent_requests()
         self._find_cas()  # 4
         self._serve()  # 5
 
@@ -142,7 +147,9 @@ class Provision(Routine[Inputs]):
         for level in sorted({row["round"] for row in waiting}):
             rows = [row for row in waiting if row["round"] == level]
             self.run.stage = order.below_cas(level)
-            self._certification.obtain(declared_csrs.describe(self._declared, rows))
+            csrs = declared_csrs.describe(self._declared, rows)
+            self._certification.obtain(csrs)
+            self._certification.update_rows(certified["results"], csrs)
         if not waiting:
             return
 
@@ -152,6 +159,12 @@ class Provision(Routine[Inputs]):
         causes = self._certification.list_causes()
         self._result["uncertified"] = {declared_keys_by_path[path]: cause for path, cause in causes.items()}
         self._publish(set(self._result.get("staged", ())).intersection(declared_keys_by_path.values()))
+
+    def _fail_for_urgent_requests(self) -> None:
+        """Record a problem for each key that cannot wait for the CA's approval."""
+        failed = self._result.get("uncertified", {})
+        rows = [row for row in self._result.get("certified", {}).get("results", ()) if row["key"] not in failed]
+        self._failures += pending_requests.list_problems(rows, self._declared).values()
 
     def _describe_records(self, csrs: Sequence[WaitingCsr]) -> Mapping[str, Any]:
         keys = {csr.row["key"] for csr in csrs}

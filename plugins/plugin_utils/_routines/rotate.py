@@ -105,13 +105,14 @@ class Rotate(Routine[Inputs]):
             if self._crl_tickets is None and not self._has_unfinished_ca():
                 self._send_crl_errands()
             requests = Requests(**self._progress["requests"])
-            certify_problems = self._certify(requests)
+            certification = self._certify(requests)
             notification = self._notify(requests)
             if not requests.resumes:
                 return
             if not (requests.waiting or requests.uncertified or requests.served):
                 self.run.wait_for_round()  # it may need the results of the other hosts
-            self._call({"progress": self._progress, "certify_problems": certify_problems, "notification": notification})
+            answers = {"certify_problems": certification.list_causes(), "held": certification.held}
+            self._call({"progress": self._progress, "notification": notification, **answers})
 
     def _call(self, previous: Mapping[str, Any]) -> None:
         result = self.run.call("rotated_keys", {**self._options, "previous": previous}, duty="archiver")
@@ -135,8 +136,8 @@ class Rotate(Routine[Inputs]):
         cas = [item.key for item in self._declared if item.usage == "certificate_signing"]
         return any(not keys.get(key, {}).get("is_stopped") for key in cas)
 
-    def _certify(self, requests: Requests) -> dict[str, str]:
-        """Obtain the requested certificates, and return by key why one has failed."""
+    def _certify(self, requests: Requests) -> Certification:
+        """Obtain the requested certificates, and return what has come of that."""
         if requests.resumes:
             # rotated_keys evaluates the files that these tasks leave, so their answers are not needed.
             for to_certify in requests.uncertified:
@@ -149,7 +150,7 @@ class Rotate(Routine[Inputs]):
         certification.obtain(declared_csrs.describe(self._declared, requests.waiting, issuer))
         if requests.resumes and requests.uncertified:
             self.run.wait()
-        return certification.list_causes()
+        return certification
 
     def _describe_records(self, csrs: Sequence[WaitingCsr]) -> Mapping[str, Any]:
         rows = [{**csr.row, "renew": False, "replaces": None} for csr in csrs]  # options of key_certificate alone

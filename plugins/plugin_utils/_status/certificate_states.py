@@ -15,6 +15,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     CaRow,
     CertificateSummary,
+    HeldRequestRow,
     InstalledRow,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
@@ -78,6 +79,7 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
     in_use = []
     former_ca = []
     outdated_crls = []
+    held = []
     unrecorded = []
     for host, keys in sorted(keys_by_host.items()):
         if not keys and host != "localhost" and host not in noted.out_of_service:
@@ -94,9 +96,11 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
                 former_ca.append(rows[-1])
             if state != WITHDRAWN and crls.is_lacking(observed, now):
                 outdated_crls.append(rows[-1])
+            if state != WITHDRAWN and observed.held:
+                held.append(observed.held.describe(host, key))
 
     rows.sort(key=lambda row: row["expires"] or "")
-    summary = _summarize(rows, _describe_cas(vault, in_use, now), unrecorded, former_ca, outdated_crls)
+    summary = _summarize(rows, _describe_cas(vault, in_use, now), unrecorded, former_ca, outdated_crls, held)
     return CertificateReport(rows, summary)
 
 
@@ -241,6 +245,7 @@ def _summarize(
     unrecorded: list[str],
     former_ca: list[InstalledRow],
     outdated_crls: list[InstalledRow],
+    held: list[HeldRequestRow],
 ) -> CertificateSummary:
     def select(states: Collection[str]) -> list[InstalledRow]:
         return [row for row in rows if row["state"] in states][:_MAX_EXAMPLES]
@@ -269,6 +274,7 @@ def _summarize(
         unverified=unverified[:_MAX_EXAMPLES],
         former_ca=former_ca,
         outdated_crls=outdated_crls,
+        held_requests=held,
         cas=cas,
         unrecorded_hosts=unrecorded,
     )

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import t
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     DeliveredRow,
     DeliveredSummary,
+    HeldRequestRow,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
@@ -113,7 +114,15 @@ def summarize(deliveries: Deliveries) -> DeliveredSummary:
         to_replace_count=len(urgent),
         to_replace=urgent[:_MAX_EXAMPLES],
         next_to_expire=others[:1],
+        held_requests=list(_list_held_requests(known)),
     )
+
+
+def _list_held_requests(known: People) -> Iterator[HeldRequestRow]:
+    for person in sorted(known.by_id.values(), key=lambda person: person.id):
+        for delivery in person.deliveries:
+            if delivery.is_in_progress and not has_left(person, known):
+                yield from (request.describe(delivery.station, person.id) for request in delivery.held)
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.held_requests import DENIED, PENDING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     CertificateSummary,
@@ -70,6 +71,7 @@ def list_steps(
     steps += _recommend_for_volumes(status["disks"]["counts"])
     steps += _recommend_for_alarms(status)
     steps += _recommend_for_offline_cas(status)
+    steps += _recommend_for_held_requests(status)
     steps += _recommend_for_certificates(status["certificates"])
     urgent = _format_steps(steps, inventory)
 
@@ -163,6 +165,17 @@ def _recommend_for_offline_cas(status: Status) -> Iterator[_Step]:
             yield _Step(f"Bring the host and key of the offline CA {ca['name']} online, and rotate.", "rotate")
 
 
+def _recommend_for_held_requests(status: Status) -> Iterator[_Step]:
+    """Yield the approvals that CAs owe. The playbook people has its own step for every unfinished delivery."""
+    of_hosts = status["certificates"]["held_requests"]
+    states = {row["state"] for row in [*of_hosts, *status["delivered"]["held_requests"]]}
+    if PENDING in states:
+        text = offer("Have the pending requests approved at the CA", "approve_at_ca")
+        yield _Step(f"{text}. The playbook that has submitted them fetches the certificates in its next run.")
+    if DENIED in states:
+        yield _Step("Repeat the playbook whose request was denied. It gives the CA's reason, and how to submit again.")
+
+
 def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
     """Recommend actions for CAs, certificates and services. What is only due is left to the scheduled rotation."""
     for ca in summary["cas"]:
@@ -196,7 +209,9 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
         yield _Step(f"{text} from the former CA.", "rotate")
 
     counts = summary["counts"]
-    if counts["uncertified"]:
+    held = {(row["host"], row["subject"]) for row in summary["held_requests"]}
+    unrequested = [row for row in summary["uncertified"] if (row["host"], row["key"]) not in held]
+    if unrequested or counts["uncertified"] > len(held):
         text = "Have a CA sign the CSR of each key that has no certificate, and install the certificate on the host"
         yield _Step(f"{text}. {offer('Then provision', 'run', playbook='provision')}.", "provision")
     if counts["unknown"] > counts["uncertified"] + counts["requested"]:

@@ -10,6 +10,7 @@ import re
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.held_requests import DENIED, PENDING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
     AgentRow,
@@ -21,6 +22,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     DepositRow,
     DifferenceRow,
     DrillRow,
+    HeldRequestRow,
     InstalledRow,
     KeyCounts,
     NextStepRow,
@@ -104,6 +106,7 @@ def list_sections(status: Status) -> list[Section]:
         **_describe_volumes(status.get("disks")),
         **certificate_sections,
         **_describe_deliveries(status.get("delivered")),
+        **_describe_held_requests(status),
         "NOT REVOKED": _truncate([f"certificates of {owner}, who has left" for owner in departed]),
         "Agents": _truncate([_format_agent(row, status["time"]) for row in agents], _MAX_AGENTS),
         "Requests": _truncate([_format_approval_progress(row, f"for {row['host']}") for row in status["requests"]]),
@@ -171,6 +174,20 @@ def _describe_certificates(summary: CertificateSummary) -> _RawSections:
         "Next to expire": format_rows(summary["next_to_expire"], [], "{expires}"),
         "CAs": _truncate([_format_ca(row) for row in summary["cas"]]),
     }
+
+
+def list_held_requests(status: Status) -> list[HeldRequestRow]:
+    """Return the requests of hosts and people that CAs hold or have denied. A status of an earlier release has none."""
+    summaries = (status.get("certificates"), status.get("delivered"))
+    return [row for summary in summaries if summary for row in summary.get("held_requests", ())]
+
+
+def _describe_held_requests(status: Status) -> _RawSections:
+    lines: dict[str, list[str]] = {PENDING: [], DENIED: []}
+    for row in list_held_requests(status):
+        request = f"request {row['reference']}" if row["reference"] else "a request"
+        lines[row["state"]].append(f"{row['host']}:{row['subject']}: {request} of {row['since'][:10]}")
+    return {"Pending at CA": _truncate(lines[PENDING]), "DENIED by CA": _truncate(lines[DENIED])}
 
 
 def _describe_deliveries(summary: DeliveredSummary | None) -> _RawSections:

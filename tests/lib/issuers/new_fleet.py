@@ -46,6 +46,8 @@ class NewFleet:
 
     def play(self, run: Run, **variables: object) -> Outcome:
         """Run a playbook in this process, with these variables for all hosts."""
+        # Without these, a playbook that searches the hosts would search this machine.
+        variables = {"keyops_audit_paths": [str(self.directory)], "keyops_audit_crypttab": "", **variables}
         site = Site(self.directory / "inventory.json", variables, self.hosts, unreachable=frozenset(self.unreachable))
         with mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.directory / "controller")):
             return playbooks.play(site, run)

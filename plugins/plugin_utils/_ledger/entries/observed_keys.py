@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import sp
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import managed_keys, notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -80,6 +81,7 @@ class ObservedKey:
         certified_key: The ID of the key that last had a certificate here. It is stored only without a certificate.
         seen_key: The ID of the key that was ``seen``. It is stored only with ``certified_key``.
         crls: By key identifier, the CRLs in the item's ``crl_file``.
+        held: The request for its next certificate, if the CA holds it for approval or has denied it.
         is_missed_now: This run has not found the key. It is not stored.
     """
 
@@ -95,6 +97,7 @@ class ObservedKey:
     certified_key: str = ""
     seen_key: str = ""
     crls: dict[str, CrlDates] = field(default_factory=dict)
+    held: HeldRequest | None = None
     is_missed_now: bool = field(default=False, compare=False)
 
     @property
@@ -270,6 +273,8 @@ def _dump(observed: ObservedKey) -> dict[str, Any]:
         del members["certified_key"], members["seen_key"]
     if not observed.crls:
         del members["crls"]
+    if observed.held is None:
+        del members["held"]
     del members["is_missed_now"]
     return members
 
@@ -288,6 +293,7 @@ def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
     members = {"seen": "", "missing_after": 0, "is_reassigned": False, "former_ca": "", **stored}  # optional members
     members = {"certified_key": "", "seen_key": "", "crls": {}, **members}
     restored = members.pop("restored", None)
+    held = _parse_held(members.pop("held")) if "held" in members else None
     canonical.check_fields(members, _KEY_FIELDS, "a key")
     if not periods.is_period(members["ahead"]):
         raise FormatError("ahead is not a period")
@@ -297,7 +303,13 @@ def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
         times.parse(members["seen"])
     members["crls"] = parse_crls(members["crls"])
     certificate = _parse_certificate(members["certificate"]) if members["certificate"] else None
-    return ObservedKey(**{**members, "certificate": certificate, "restored": restored})
+    return ObservedKey(**{**members, "certificate": certificate, "restored": restored, "held": held})
+
+
+def _parse_held(stored: Any) -> HeldRequest:
+    canonical.check_fields(stored, get_type_hints(HeldRequest), "a held request")
+    times.parse(stored["since"])
+    return HeldRequest(**stored)
 
 
 def parse_crls(reported: object) -> dict[str, CrlDates]:

@@ -254,6 +254,18 @@ def _stat(call: Call) -> dict:
     return {"stat": {"exists": os.path.exists(call.options["path"])}}
 
 
+def _run_shell(call: Call) -> dict:
+    """Run a script from a task file of the user."""
+    call.connect()
+    variables = call.variables.evaluate(call.keywords.get("environment", {}))
+    environment = {**os.environ, **{name: str(value) for name, value in variables.items()}}
+    command = ["/bin/sh", "-c", call.options["cmd"]]
+    done = subprocess.run(
+        command, cwd=call.options["chdir"], env=environment, capture_output=True, text=True, check=False
+    )
+    return {"changed": True, "failed": done.returncode != 0, "msg": done.stderr}
+
+
 def _manage_service(call: Call) -> dict:
     call.connect()
     manager = services.Manager(call.variables["simulated_services"])
@@ -274,6 +286,7 @@ _BUILTIN: dict[str, Callable[[Call], dict]] = {
     "raw": _connect,
     "service": _manage_service,
     "set_fact": lambda call: {"ansible_facts": _serialize(call.options)},
+    "shell": _run_shell,
     "stat": _stat,
     # The task files of an issuer.
     "copy": _write_file,

@@ -18,10 +18,10 @@ from pathlib import Path
 
 import pytest
 from cryptography import x509
+from faults import outside
 from harness import other_openssl
 from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_openssl
-from key_files.post_quantum_files import compute_key_id
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
@@ -241,7 +241,7 @@ def certify_root(ca: CaFiles, name: str) -> None:
 
 def replace_key(ca: CaFiles, name: str = "ca") -> str:
     """Give the CA a new key as a rotation does, and return the first digits of the old one's ID."""
-    short_id = compute_key_id(ca.key.read_bytes())[:16]
+    short_id = outside.key_id(ca.key)[:16]
     for path in (ca.key, ca.certificate):
         path.rename(f"{path}.{short_id}")
     story.openssl("genpkey", "-algorithm", "ed25519", "-out", ca.key)
@@ -271,7 +271,7 @@ def test_each_key_lists_the_revocations_of_the_others(ca: CaFiles) -> None:
 @pytest.mark.parametrize("is_banned", [False, True])
 def test_the_current_key_lists_the_revocations_of_one_that_cannot_sign(ca: CaFiles, is_banned: bool) -> None:
     web = issue(ca, request(ca))
-    banned = [compute_key_id(ca.key.read_bytes())] if is_banned else []
+    banned = [outside.key_id(ca.key)] if is_banned else []
     short_id = replace_key(ca)
     revoke(ca)
     if not is_banned:

@@ -12,4 +12,5 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 @pytest.mark.parametrize("ending", ["", ".", ":", ": \r\n"])
 def test_remedy_follows_one_full_stop(ending):
     message = absent_cas.add_remedy(f"waiting for a prompt{ending}", "HostError", {})
-    assert message == f"waiting for a prompt. {absent_cas.OPTION_HINT}"
+    assert message.startswith("waiting for a prompt. Make the CA's host available")
+    assert message.endswith(f"run again. {absent_cas.OPTION_HINT}")

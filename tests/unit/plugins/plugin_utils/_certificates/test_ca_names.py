@@ -9,11 +9,11 @@ import hashlib
 from pathlib import Path
 
 import pytest
+from faults import outside
 from guarded.bench import Bench
 from hsm.token_site import TokenSite
 from issuers.authorities import authority, create_csr, verify_with_openssl
 from issuers.new_fleet import build_issuer
-from key_files.post_quantum_files import compute_key_id
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import recorded_names
@@ -94,7 +94,7 @@ def test_a_successor_is_named_after_its_own_key(tmp_path, limited, on_token):
 def test_a_stolen_key_with_names_from_facts_does_not_pass_on_its_id(bench):
     item = declare(bench, "ca", names=["Example {key_id}"])
     provision(bench, item)
-    key_id = compute_key_id(Path(item["key"]).read_bytes())
+    key_id = outside.key_id(Path(item["key"]))
     with open_vault({"backend": "sqlite", "path": str(bench.vault_path)}) as vault:
         assert recorded_names.read(vault, "mail1", item["key"], key_id, None)["subject"] == "CN=Example {key_id}"
 

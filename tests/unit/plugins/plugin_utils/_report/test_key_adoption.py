@@ -16,9 +16,9 @@ from pathlib import Path
 import pytest
 import yaml
 from auditing import discovering
+from faults import outside
 from key_files import existing_keys
 from key_files.existing_keys import CA, RSA, TLS, add_to_keystore, concatenate_files, issue
-from key_files.post_quantum_files import compute_key_id
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certificate_choice, key_managers
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -120,7 +120,7 @@ def test_a_chain_that_two_keys_share_follows_neither(etc, ca):
 
 def test_a_key_id_in_the_name_of_a_ca_becomes_the_placeholder(etc):
     pair = issue(etc / "ca", *CA)
-    subject = f"/CN=Example {compute_key_id(pair.key.read_bytes())[:16]}"
+    subject = f"/CN=Example {outside.key_id(pair.key)[:16]}"
     extensions = [word for extension in CA for word in ("-addext", extension)]
     command = ["req", "-x509", "-key", pair.key, "-subj", subject, *extensions, "-out", pair.certificate]
     existing_keys.run("openssl", *command)

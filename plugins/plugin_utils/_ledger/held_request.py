@@ -1,0 +1,37 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What the vault notes of a request that a CA has not fulfilled. It is only shown: the host's own note decides."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.held_requests import DENIED, PENDING
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import HeldRequestRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import HeldRow
+
+
+@dataclass(frozen=True)
+class HeldRequest:
+    """A request that waits for approval, or that was denied.
+
+    Attributes:
+        reference: The CA's name for it; empty if the CA has denied it at once.
+        since: When it was submitted.
+    """
+
+    reference: str
+    since: str
+    is_denied: bool
+
+    @classmethod
+    def of(cls, held: HeldRow) -> HeldRequest:
+        """Return the request that a row of key_certificate describes."""
+        return cls(held["reference"], held["since"], held["state"] == DENIED)
+
+    def describe(self, host: str, subject: str) -> HeldRequestRow:
+        """Return the status's row. ``subject`` is a key reference or a person's ID."""
+        state = DENIED if self.is_denied else PENDING
+        return HeldRequestRow(host=host, subject=subject, reference=self.reference, since=self.since, state=state)
