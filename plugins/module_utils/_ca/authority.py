@@ -109,7 +109,8 @@ class CertificateAuthority:
     def check_key(self, key: Any) -> None:
         """Raise OptionError unless this is the CA's private key, and the CA is valid now."""
         if identity.key_id_of_public_key(key.public_key()) != self.key_id:
-            raise OptionError("certificate: the first certificate does not match key; give the certificate of that key")
+            remedy = offer("give the certificate of that key", "correct")
+            raise OptionError(f"certificate: the first certificate does not match key; {remedy}")
         self.check_validity()
 
     def check_validity(self) -> None:

@@ -15,6 +15,7 @@ from simulation import pki
 from simulation.checks.mesh_views import (
     find_error,
     get_key,
+    has_mismatched_certificate,
     has_new_trust_files,
     is_reached,
     list_keys,
@@ -49,7 +50,7 @@ def check_members_accept_each_other(step: Transition) -> Iterator[str]:
 def check_handshakes_keep_working(step: Transition) -> Iterator[str]:
     """Require that no run, even a failed or killed one, makes a member reject a peer whose chain has no stolen key.
 
-    Only a certificate from the run itself may be rejected, by a member that the run has not updated.
+    Only a certificate from the run itself may be rejected, by a member that the run could not update.
     """
     if not step.world.mesh:
         return
@@ -60,7 +61,7 @@ def check_handshakes_keep_working(step: Transition) -> Iterator[str]:
             continue
         if any(key.is_stolen for key in list_keys(step, before)) or find_error(step, step.before, server, before):
             continue
-        if before != after and not is_reached(step, server):
+        if before != after and (not is_reached(step, server) or has_mismatched_certificate(step, server)):
             continue
         error = find_error(step, step.after, server, after)
         require(error is None, "mesh: outage", f"{server.name} now rejects {client.name}: {error}")

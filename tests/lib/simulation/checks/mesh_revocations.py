@@ -11,7 +11,14 @@ from collections.abc import Iterable, Iterator
 from cryptography import x509
 
 from simulation import locations
-from simulation.checks.mesh_views import find_error, has_new_trust_files, is_reached, list_keys, read_crls
+from simulation.checks.mesh_views import (
+    find_error,
+    has_mismatched_certificate,
+    has_new_trust_files,
+    is_reached,
+    list_keys,
+    read_crls,
+)
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host
 from simulation.ledger import Copy, Key, State
@@ -45,21 +52,13 @@ def check_theft_reaches_members(step: Transition) -> Iterator[str]:
             if key not in reported or not _can_sign(step, step.before, issuer):
                 continue
             for server in members:
-                if _has_mismatched_certificate(step, server):
+                if has_mismatched_certificate(step, server):
                     is_named = f"{server.items[MEMBER_KEY]['key']}: its services cannot load" in step.outcome.screen
                     require(is_named and not step.outcome.succeeded, "mesh: theft ignored in silence", server.name)
                     continue
                 error = find_error(step, step.after, server, chain)
                 require(error, "mesh: theft ignored", f"{server.name} accepts the stolen {tier} key {key.name}")
                 yield f"mesh: a compromise that {'succeeds' if step.outcome.succeeded else 'fails'} reaches a member"
-
-
-def _has_mismatched_certificate(step: Transition, member: Host) -> bool:
-    """Return whether a member's certificate is another key's, so that its service cannot load any file."""
-    item = member.items[MEMBER_KEY]
-    chain = step.after.files.get(item["certificate"])
-    key = step.after.find_key(item["key"])
-    return bool(chain and key) and list_keys(step, chain)[0] is not key
 
 
 def check_revoked_peers_stay_rejected(step: Transition) -> Iterator[str]:

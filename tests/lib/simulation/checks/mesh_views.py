@@ -14,7 +14,7 @@ from simulation import chain_verifier, pki
 from simulation.checks.transition import Transition
 from simulation.hosts import Host
 from simulation.ledger import Key, State
-from simulation.mesh import MEMBER_SERVICE
+from simulation.mesh import MEMBER_KEY, MEMBER_SERVICE
 
 _CRL = re.compile(rb"-----BEGIN X509 CRL-----[^-]+-----END X509 CRL-----")
 
@@ -51,6 +51,14 @@ def has_new_trust_files(step: Transition, member: Host) -> bool:
     """Return whether a member's service has read other roots or CRLs during the run."""
     names = ("ca_file", "crl_file")
     return any(read_loaded(step.before, member, name) != read_loaded(step.after, member, name) for name in names)
+
+
+def has_mismatched_certificate(step: Transition, member: Host) -> bool:
+    """Return whether a member's certificate is another key's, so that its service cannot load any file."""
+    item = member.items[MEMBER_KEY]
+    chain = step.after.files.get(item["certificate"])
+    key = step.after.find_key(item["key"])
+    return bool(chain and key) and list_keys(step, chain)[0] is not key
 
 
 def is_reached(step: Transition, member: Host) -> bool:

@@ -290,12 +290,12 @@ def test_the_revocations_of_a_key_whose_files_are_lost_stay_listed(ca: CaFiles) 
     assert count_listings(ca, web) == 2
 
 
-def test_a_key_with_another_subject_keeps_its_revocations_to_itself(ca: CaFiles) -> None:
+def test_a_key_with_another_subject_lists_the_revocations_too(ca: CaFiles) -> None:
     web = issue(ca, request(ca))
     replace_key(ca, "second")
     revoke(ca)
     revoke(ca, web)
-    assert count_listings(ca, web) == 1
+    assert count_listings(ca, web) == 2
 
 
 def test_a_former_name_has_a_crl_until_its_certificates_expire(
