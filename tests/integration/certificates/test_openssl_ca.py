@@ -40,17 +40,32 @@ def _play(fleet, playbook, **variables):
     return real_ansible.play(site, Run(playbook, variables))
 
 
-def test_compromise_revokes(fleet):
-    ca = OpensslCa(fleet.directory / "ca")
+def test_a_queued_key_is_certified_on_the_second_run_and_revoked_by_compromise(fleet):
+    ca = OpensslCa(fleet.directory / "ca", has_queue=True)
     item = fleet.declare("web1", "www", "tls_server", ca.issuer)
-    assert fleet.provision(**_build_variables(fleet)).succeeded
-    stolen = Path(item["certificate"]).read_text()
+    certificate = Path(item["certificate"])
 
-    outcome = _play(fleet, "compromise", keyops_compromised_keys=[key_id(Path(item["key"]))], keyops_reason="stolen")
+    outcome = _play(fleet, "provision")
+    assert outcome.succeeded, outcome.output[-4000:]
+    assert not certificate.exists()
+
+    ca.approve("1")
+    outcome = _play(fleet, "provision")
+    assert outcome.succeeded, outcome.output[-4000:]
+    assert ca.list_submitted() == ["1"]
+    stolen = certificate.read_text()
+    assert "stdin: OK" in ca.verify(stolen)
+
+    theft = {"keyops_compromised_keys": [key_id(Path(item["key"]))], "keyops_reason": "stolen"}
+    assert not _play(fleet, "compromise", **theft).succeeded  # the new key waits too
+    ca.approve("2")
+    outcome = _play(fleet, "compromise", **theft)
 
     assert outcome.succeeded, outcome.output[-4000:]
+    assert ca.list_submitted() == ["1", "2"]
+    assert len(ca.list_revocation_calls()) == 1
     assert "certificate revoked" in ca.verify(stolen)
-    assert "stdin: OK" in ca.verify(Path(item["certificate"]).read_text())
+    assert "stdin: OK" in ca.verify(certificate.read_text())
 
 
 def test_the_manuals_tasks_revoke_for_a_host_that_is_gone(fleet):
