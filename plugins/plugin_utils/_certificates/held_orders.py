@@ -95,7 +95,7 @@ def explain_pending(held: HeldRow) -> str:
 
 def explain_urgency(held: HeldRow, cause: str) -> IssuerRefused:
     """Return the failure of a key that cannot wait for its request, for a ``cause`` such as "it is banned"."""
-    remedy = offer("Have the request approved at the CA, and run this again", "approve_at_ca")
+    remedy = offer("Have the request approved at the CA, and run this again", "repeat")
     return IssuerRefused(f"{explain_pending(held)}, but {cause}. {remedy}")
 
 

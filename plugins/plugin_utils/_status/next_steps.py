@@ -170,8 +170,7 @@ def _recommend_for_held_requests(status: Status) -> Iterator[_Step]:
     of_hosts = status["certificates"]["held_requests"]
     states = {row["state"] for row in [*of_hosts, *status["delivered"]["held_requests"]]}
     if PENDING in states:
-        text = offer("Have the pending requests approved at the CA", "approve_at_ca")
-        yield _Step(f"{text}. The playbook that has submitted them fetches the certificates in its next run.")
+        yield _Step("Have the pending requests approved at the CA. Then repeat the playbook that has submitted them.")
     if DENIED in states:
         yield _Step("Repeat the playbook whose request was denied. It gives the CA's reason, and how to submit again.")
 

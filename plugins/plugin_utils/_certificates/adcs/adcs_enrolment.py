@@ -102,10 +102,10 @@ class _Enrolment:
         """Return the row for a pending or denied request. Raise IssuerRefused for any other."""
         if disposition.state is State.PENDING:
             return IssuedRow(issued=None, pending=number)
-        request = f"request {number}" if number else "the request"
         if disposition.state is State.DENIED:
-            reason = f"{self._source}, has denied {request}: {disposition.reason}"
+            reason = f"{disposition.reason} ({self._source})"
             return IssuedRow(issued=None, is_denied=True, error=reason)
+        request = f"request {number}" if number else "the request"
         raise IssuerRefused(f"{request} has failed: {disposition.reason}. Ask the CA's administrator")
 
     def _postpone_download(self, number: str, error: KeyopsError) -> IssuedRow:

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import json
 
+from simulation.checks.transition import require
 from simulation.choices import Choices, NotApplicable
 from simulation.player.runs import Run
+from simulation.remedies import registry as remedies
 from simulation.runner import Manner, Simulation
 from simulation.steps import inventory
 from simulation.steps.registry import step
@@ -35,8 +37,48 @@ def steal_key_behind_tasks(simulation: Simulation, choices: Choices) -> None:
     del world.variables["keyops_issuer"]
 
 
+@step("hosts", weight=1)
+def await_approval(simulation: Simulation, choices: Choices) -> None:
+    """Provision a new host and rotate its key while the CA queues requests. It may deny the first one."""
+    world = simulation.world
+    if not world.is_ca_on_controller or world.authority.is_down or len(world.hosts) >= inventory.MAX_HOSTS:
+        raise NotApplicable("the CA is not ready on the controller, or there are enough hosts")
+    is_denied = choices.flag("denied", 0.3)
+
+    host = world.add_host("www")
+    world.variables["keyops_issuer"] = write_task_files(world)
+    if _run_until_approved(simulation, Run("provision", limit=host.name), is_denied):
+        key = simulation.state.find_key(host.items["www"]["key"])
+        _run_until_approved(simulation, Run("rotate", {"keyops_rotate_key_ids": [key.key_id]}, host.name), False)
+    del world.variables["keyops_issuer"]
+
+
+def _run_until_approved(simulation: Simulation, run: Run, is_denied: bool) -> bool:
+    """Run a playbook while its request waits, after a denial if so chosen, and after the approval."""
+    variables = simulation.world.variables
+    variables["ca_answer"] = "pending {{ keyops_to_certify.reference or 'first' }}"
+    if "request first" not in simulation.run(run).screen:
+        del variables["ca_answer"]
+        return False  # something else has kept the run from the CA
+
+    variables["ca_answer"] = "pending {{ keyops_to_certify.reference or 'second' }}"
+    require("request first" in simulation.run(run).screen, "approval: submitted twice", str(run))
+    if is_denied:
+        variables["ca_answer"] = "denied no ticket"
+        simulation.run(run)
+        variables["ca_answer"] = "pending third"
+        outcome = simulation.run(run)
+        require("no ticket" in outcome.message, "approval: denial forgotten", outcome.message)
+        remedies.follow(simulation, run, outcome)
+    del variables["ca_answer"]
+    return simulation.run(run).succeeded
+
+
 def write_task_files(world: World) -> dict:
-    """Write the files that certify and revoke with the fleet's CA, and return the issuer that names them."""
+    """Write the files that certify and revoke with the fleet's CA, and return the issuer that names them.
+
+    If the variable ``ca_answer`` is set, the CA leaves that line instead of a certificate.
+    """
     ca = {"key": str(world.authority.key_path), "certificate": str(world.authority.certificate_path)}
     ca["vault"] = "{{ keyops_vault }}"
     csr = "{{ lookup('ansible.builtin.file', keyops_to_certify.request) }}"
@@ -48,7 +90,11 @@ def write_task_files(world: World) -> dict:
         "reason": "{{ keyops_to_revoke.reason }}",
     }
     files = {
-        "certify": [{**sign, "delegate_to": "localhost"}, {"ansible.builtin.copy": answer}],
+        "certify": [
+            {**sign, "delegate_to": "localhost", "when": "ca_answer is not defined"},
+            {"ansible.builtin.copy": answer, "when": "ca_answer is not defined"},
+            {"ansible.builtin.copy": {**answer, "content": "{{ ca_answer }}"}, "when": "ca_answer is defined"},
+        ],
         "revoke": [{"keyops.lifecycle.revoked_certificates": revocation}],
     }
     for name, tasks in files.items():

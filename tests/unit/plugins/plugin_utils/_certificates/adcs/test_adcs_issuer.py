@@ -93,7 +93,9 @@ def test_requests_wait_for_their_approval_or_denial_in_any_language(adcs, csr, l
     assert issue_one(adcs, csr, reference="1")["issued"].startswith(adcs.requests[0].certificate)
     denied = issue_one(adcs, csr, reference="2", template=NEEDS_APPROVAL)
     assert denied["is_denied"]
-    assert denied["error"].endswith(f"template {NEEDS_APPROVAL}, has denied request 2: Refusée par <René>")
+    assert denied["error"].startswith("Refusée par <René> (") and denied["error"].endswith(
+        f"template {NEEDS_APPROVAL})"
+    )
     assert len(adcs.requests) == 2
 
 

@@ -1,0 +1,101 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""People and a TLS key against the stand-in for AD CS, with a template that needs approval."""
+
+from pathlib import Path
+
+import pytest
+from faults import outside
+from issuers.adcs_server import NEEDS_APPROVAL, start_adcs
+from simulation import history, runner
+from simulation.clock import RealClock
+from simulation.player import playbooks
+from simulation.player.runs import Run
+
+pytestmark = pytest.mark.system
+
+
+@pytest.fixture(name="adcs")
+def _adcs(tmp_path):
+    with start_adcs(tmp_path / "adcs", "ja") as server:
+        yield server
+
+
+@pytest.fixture(name="world")
+def _world(adcs):
+    """A fleet without the simulation's checks, which know only its own CA."""
+    with (
+        history.create_directory() as directory,
+        runner.start(directory, RealClock(), playbooks.play, print) as started,
+    ):
+        started.world.variables["keyops_issuer"] = {"adcs": adcs.build_settings(NEEDS_APPROVAL)}
+        yield started.world
+
+
+def _play(world, playbook, check_mode=False, **variables):
+    for host in world.hosts:
+        host.configure_services()
+    return playbooks.play(world.build_site(), Run(playbook, variables, check_mode=check_mode))
+
+
+def _list_numbers(adcs, employee):
+    return [request.number for request in adcs.requests if employee.names[0] in request.subject]
+
+
+def test_only_the_person_whose_requests_are_all_approved_gets_a_file(world, adcs):
+    staff = world.add_staff()
+    approved, denied, pending = (staff.hire() for _number in range(3))
+
+    first = _play(world, "people")
+    assert first.succeeded, first.message
+    assert "Waiting for the CA's approval (3)" in first.screen
+    assert not staff.list_waiting("files")
+    assert not _play(world, "people", check_mode=True).changed
+
+    for number in (*_list_numbers(adcs, approved), _list_numbers(adcs, pending)[0]):
+        adcs.approve(number)
+    adcs.deny(_list_numbers(adcs, denied)[0], "Not an employee")
+    for _run in range(2):
+        outcome = _play(world, "people")
+        assert not outcome.succeeded
+        assert outcome.message.startswith(denied.id) and "Not an employee" in outcome.message
+        assert f"approval (1): {pending.id} (request {_list_numbers(adcs, pending)[1]})" in outcome.screen
+
+    assert len({request.csr for request in adcs.requests}) == len(adcs.requests) == 6
+    assert [path.name.partition("_")[0] for path in staff.list_waiting("files")] == [approved.id]
+    status = _play(world, "status").screen
+    assert f"DENIED by CA     station:{denied.id}" in status and f"station:{pending.id}" in status
+
+    (remedy,) = [remedy for remedy in outcome.remedies if remedy["action"] == "remove_file"]
+    Path(remedy["path"]).unlink()
+    assert _play(world, "people").succeeded
+    assert len(adcs.requests) == 7
+    for request in adcs.requests:
+        if not (request.certificate or request.denial):
+            adcs.approve(request.number)
+    assert _play(world, "people").succeeded
+    assert len(staff.list_waiting("files")) == 3
+    assert "Pending at CA" not in _play(world, "status").screen
+
+
+def test_a_service_keeps_its_key_until_the_successor_is_approved(world, adcs):
+    host = world.add_host("www")
+    assert "its services have no certificate" in _play(world, "provision").message
+    adcs.approve(1)
+    assert _play(world, "provision").succeeded
+    host.configure_services()
+    served = host.manager.get_served_path("www")
+    old = served.read_text()
+
+    key_id = outside.key_id(Path(host.items["www"]["key"]))
+    for variables in ({"keyops_rotate_key_ids": [key_id]}, {}):
+        outcome = _play(world, "rotate", **variables)
+        assert outcome.succeeded and "request 2 waits" in outcome.screen, outcome.message
+        assert served.read_text() == old
+    adcs.approve(2)
+    assert _play(world, "rotate").succeeded
+
+    assert served.read_text().startswith(adcs.requests[1].certificate)
+    assert len(adcs.requests) == 2
