@@ -24,7 +24,7 @@ def list_problems(rows: Iterable[Mapping[str, Any]], declared: Sequence[Declarat
     served = {item.key for item in declared if item.has_services}
     found = {}
     for row in rows:
-        held = row.get("held")
+        held = row["held"]
         if row["error"] or not (held_orders.is_pending(held) and held["urgent"]):
             continue
         if row["not_after"]:

@@ -234,16 +234,6 @@ def _write_file(call: Call) -> dict:
     return {"changed": True}
 
 
-def _run_shell(call: Call) -> dict:
-    call.connect()
-    environment = {**os.environ, **call.variables.evaluate(call.keywords.get("environment", {}))}
-    command = ["sh", "-c", call.options["cmd"]]
-    done = subprocess.run(command, cwd=call.options["chdir"], env=environment, capture_output=True, check=False)
-    if done.returncode:
-        return {"changed": True, "failed": True, "msg": "non-zero return code"}
-    return {"changed": True}
-
-
 def _connect(call: Call) -> dict:
     call.connect()
     return {"rc": 0}
@@ -286,7 +276,6 @@ _BUILTIN: dict[str, Callable[[Call], dict]] = {
     "raw": _connect,
     "service": _manage_service,
     "set_fact": lambda call: {"ansible_facts": _serialize(call.options)},
-    "shell": _run_shell,
     "stat": _stat,
     # The task files of an issuer.
     "copy": _write_file,

@@ -26,7 +26,6 @@ from simulation.player.runs import Outcome, Run, Site
 from simulation.player.templating import COLLECTION, Variables, mark_templates, match_hosts
 
 _KEYWORDS = {
-    "environment",
     *("name", "vars", "when", "loop", "loop_control", "register", "failed_when", "changed_when", "check_mode"),
     *("run_once", "delegate_to", "ignore_errors", "ignore_unreachable", "become", "diff", "tags", "rescue", "always"),
     *("delegate_facts", "any_errors_fatal", "environment"),
@@ -149,7 +148,6 @@ class _Player:
     def _read_inventory(self, host: str) -> dict:
         variables = {
             "ansible_check_mode": self.run.check_mode,
-            "ansible_search_path": [],
             "ansible_inventory_sources": [str(self.site.inventory)],
             "groups": {"all": list(self.site.hosts), "ungrouped": list(self.site.hosts)},
             "inventory_hostname": host,
