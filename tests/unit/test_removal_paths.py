@@ -107,6 +107,7 @@ SAFE = {
     "module_utils/_fs/posix_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
     "module_utils/_fs/safe_files.py": {"remove": PRIMITIVE, "replace_all": PRIMITIVE},
     "module_utils/_tasks/csr.py": {"_write_csrs": NO_KEY},
+    "module_utils/_certification/held_requests.py": {"remove": STATE, "store": STATE},
     "module_utils/_certification/installed_certificates.py": {"store": STATE},
     "module_utils/_stores/tokens/stored_csrs.py": {"StoredCsrs.remove": STATE, "StoredCsrs.store": STATE},
     "module_utils/_stores/tokens/shared_csrs.py": {"remove_orphans": "data objects with CSRs, never a key"},

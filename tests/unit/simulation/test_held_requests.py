@@ -58,6 +58,11 @@ def _after(days):
     return mock.patch.object(times, "now", lambda: moment)
 
 
+def _unwrap(screen):
+    """Join the lines of the status, whose breaks depend on the length of the test's directory."""
+    return re.sub(r'", " +', " ", screen)
+
+
 def _follow_remedy(outcome):
     (remedy,) = [remedy for remedy in outcome.remedies if remedy["action"] == "remove_file"]
     Path(remedy["path"]).unlink()
@@ -69,7 +74,7 @@ def test_a_pending_request_is_shown_and_fetched_by_a_controller_without_state(si
     assert first.artifacts["keyops_result"]["outcome"] == "waiting"
     assert first.artifacts["keyops_result"]["counts"]["pending"] == 1
     status = site.succeed("status")
-    assert re.search(r"Pending at CA:? +web1:\S+www.key: request 1 ", status.screen)
+    assert re.search(r"Pending at CA:? +web1:\S+www.key: request 1 ", _unwrap(status.screen))
     assert "Have a CA sign" not in status.screen
     assert status.artifacts["keyops_result"]["counts"]["pending"] == 1
 
@@ -141,7 +146,7 @@ def test_a_staged_key_appears_with_its_certificate(site):
     site.www["rotation_dir"] = str(site.directory / "staging")
     site.succeed("provision")
     site.succeed("provision")
-    assert "request 1 of" in site.succeed("status").screen
+    assert "request 1 of" in _unwrap(site.succeed("status").screen)
     site.ca.approve("1")
     site.succeed("provision")
     assert site.certificate.exists()
@@ -162,7 +167,7 @@ def test_a_rotation_keeps_the_old_certificate_until_the_approval(site, reuse_key
             assert "request 2 waits for the CA's approval" in outcome.screen
             assert outcome.artifacts["keyops_result"]["outcome"] == "waiting"
         site.succeed("provision")
-        assert "request 2 of" in site.succeed("status").screen
+        assert "request 2 of" in _unwrap(site.succeed("status").screen)
     with _after(days=19):
         assert "but its certificate expires at" in site.run("rotate").message
     assert site.certificate.read_text() == old

@@ -24,6 +24,7 @@ from issuers import authorities
 from issuers.authorities import CaFiles, authority, verify_with_openssl
 from plays import story
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import get_utc_time
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -228,7 +229,8 @@ def test_a_new_entry_is_backdated_with_its_crl(ca: CaFiles, monkeypatch: pytest.
     monkeypatch.setattr(times, "now", lambda: now)
     revoke(ca, issue(ca, request(ca)))
     crl = x509.load_pem_x509_crl(find_crl(ca).read_bytes())
-    assert crl[0].revocation_date_utc == crl.last_update_utc <= now - datetime.timedelta(hours=1)
+    assert get_utc_time(crl[0], "revocation_date") == get_utc_time(crl, "last_update")
+    assert get_utc_time(crl, "last_update") <= now - datetime.timedelta(hours=1)
     (record,) = ca.folder.glob("ca-records/*/revoked/*.json")
     assert json.loads(record.read_text())["revoked_at"] == times.format_time(now)
 
