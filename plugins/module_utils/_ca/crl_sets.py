@@ -106,6 +106,7 @@ def select(
     present: Sequence[x509.CertificateRevocationList],
     replaced: Collection[str],
     has_gap: bool,
+    kept_roots: Sequence[x509.Certificate] = (),
 ) -> Selection:
     """Return the CRLs of the CAs under the roots.
 
@@ -113,6 +114,7 @@ def select(
         own_chains: By key ID, the member's own CA certificates, which its peers probably have too.
         replaced: The keys whose chains only check mode has left in place, and which need no CRLs.
         has_gap: Some CA has not answered, which explains what is missing.
+        kept_roots: The roots that stay in the member's ``ca_file`` although the request lacks them.
     """
     roots = trusted_cas.load(request["roots"])
     cas = trusted_cas.load(request["cas"])
@@ -124,7 +126,8 @@ def select(
         signers += chain
         if key_id not in replaced:
             cas += chain
-    selected, unverified = _verify(request["crls"], trusted_cas.list_under([*roots, *known], signers))  # 1
+    trusted = trusted_cas.list_under([*roots, *kept_roots, *known], signers)
+    selected, unverified = _verify(request["crls"], trusted)  # 1
     selected.sort(key=lambda found: trusted_cas.describe(found.ca))
     selection = _replace(selected, present)  # 3, 4
     if has_gap:

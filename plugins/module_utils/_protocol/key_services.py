@@ -193,6 +193,8 @@ class FormerEntry(TypedDict):
 
     #: The key identifier in hexadecimal.
     ca_id: str
+    #: The CA's name (RFC 4514).
+    name: str
     #: The ID of a root's key; empty for a CRL.
     key_id: str
     #: Whether one of the member's own certificates depends on it.

@@ -4,8 +4,8 @@
 """Decide what a member's ``ca_file`` or ``crl_file`` is to contain. An entry is dropped only for a reason.
 
 - While a CA has not answered, every entry stays that no other CA replaces.
-- An unexpired entry that its CA no longer reports is a *former* one. It stays while a valid certificate depends on it.
-- A root counts as its CA's only if a listed CA has the same name. Any other was removed from the list on purpose.
+- An unexpired entry that its CA no longer reports is a *former* one. The controller decides whether it stays
+  (plugin_utils/_trust/former_entries.py).
 """
 
 from __future__ import annotations
@@ -61,8 +61,7 @@ def plan_roots(request: TrustRequest, present_roots: Sequence[x509.Certificate],
     missing = trust_entries.list_missing(present, current)
     if has_gap:
         return Content(present, current, awaited=missing)
-    declared_names = {root.subject.rfc4514_string() for root in trusted_cas.load(request["declared_roots"])}
-    return Content(present, current, former=_select_former([root for root in missing if root.name in declared_names]))
+    return Content(present, current, former=_select_former(missing))
 
 
 def plan_crls(
@@ -71,10 +70,11 @@ def plan_crls(
     own_chains: Mapping[str, Sequence[x509.Certificate]],
     replaced: Collection[str],
     gap: Gap | None,
+    kept_roots: Sequence[x509.Certificate],
 ) -> Content:
     """Return the content of a ``crl_file`` for all CAs. The other arguments are those of ``crl_sets.select``."""
     has_gap = gap is not None and not gap["is_unsigned"]
-    selection = crl_sets.select(request, own_chains, present_crls, replaced, has_gap)
+    selection = crl_sets.select(request, own_chains, present_crls, replaced, has_gap, kept_roots)
     present = [trust_entries.of_crl(crl) for crl in present_crls]
     if gap and gap["is_predicted"]:
         return Content(present, current=[], awaited=present, problems=selection.lasting_problems)

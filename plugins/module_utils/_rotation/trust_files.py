@@ -17,7 +17,7 @@ import datetime
 import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Literal, TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
     crl_sets,
@@ -54,7 +54,6 @@ if TYPE_CHECKING:
     from cryptography import x509
 
 _Signed = TypeVar("_Signed")
-_OPTIONS: Final = ("crl_file", "ca_file")
 _LABELS = {"crl_file": (crl_sets.LABEL,), "ca_file": pem.CERTIFICATE}
 _MODE = 0o644
 #: CRLs that expire within this time cannot wait for a later daily run.
@@ -102,10 +101,9 @@ class _Update:
     def run(self) -> _Result:
         """Update each file. If the controller has yet to decide on former entries, only return those."""
         keys = self._read_keys()
-        plans = []
-        for file in self._list_files(keys):
-            with self._report_errors(file):
-                plans.append(self._plan(file))
+        root_plans = self._plan_files("ca_file", keys)
+        crl_plans = self._plan_files("crl_file", keys, self._list_kept_roots(root_plans))
+        plans = [*crl_plans, *root_plans]
         former = _describe_former_entries(plans)
         if former and self._request["needed"] is None:
             return FlowResult(False, [], relay=former)
@@ -166,14 +164,28 @@ class _Update:
         else:
             row["error"] = {"class": StateError.__name__, "message": message}
 
-    def _list_files(self, keys: list[ServedKey]) -> list[_File]:
-        files: dict[tuple[str, str], _File] = {}
-        for option in _OPTIONS:
-            for key in keys:
-                path = key.item[option]
-                if path:
-                    files.setdefault((option, os.path.realpath(path)), _File(option, path)).keys.append(key)
-        return list(files.values())
+    def _plan_files(
+        self, option: Literal["ca_file", "crl_file"], keys: list[ServedKey], kept_roots: Sequence[x509.Certificate] = ()
+    ) -> list[_Plan]:
+        """Plan each file that the items name in an option, or report why that is impossible."""
+        files: dict[str, _File] = {}
+        for key in keys:
+            path = key.item[option]
+            if path:
+                files.setdefault(os.path.realpath(path), _File(option, path)).keys.append(key)
+        plans = []
+        for file in files.values():
+            with self._report_errors(file):
+                plans.append(self._plan(file, kept_roots))
+        return plans
+
+    def _list_kept_roots(self, root_plans: Sequence[_Plan]) -> list[x509.Certificate]:
+        """Return the roots that stay although no CA has reported them. The CAs below them still need their CRLs."""
+        entries: list[Entry] = []
+        for plan in root_plans:
+            entries += plan.content.awaited
+            entries += plan.content.list_kept(self._request["needed"] or [])
+        return trusted_cas.load([entry.text for entry in entries])
 
     def _warn_of_untrusted_root(self, key: ServedKey) -> None:
         if not key.ders or "ca_file" in self._request["gaps"]:
@@ -186,7 +198,7 @@ class _Update:
                 "same roots reject it. Add that root, or change its issuer"
             )
 
-    def _plan(self, file: _File) -> _Plan:
+    def _plan(self, file: _File, kept_roots: Sequence[x509.Certificate]) -> _Plan:
         self._check_path(file)
         old = _read(file)
         content = old.content if old and old.content.strip() else b""
@@ -210,7 +222,8 @@ class _Update:
             chain = own_chains.setdefault(key.key_id or "", [])
             chain.extend(map(x509_loading.load_certificate, key.ders[1:]))
         replaced = [key.key_id for key in file.keys if key.key_id and key.item["key"] in self._request["replaced_keys"]]
-        return _Plan(file, old, gap, trust_contents.plan_crls(self._request, crls, own_chains, replaced, gap))
+        planned = trust_contents.plan_crls(self._request, crls, own_chains, replaced, gap, kept_roots)
+        return _Plan(file, old, gap, planned)
 
     def _update_file(self, plan: _Plan) -> None:
         file = plan.file
@@ -369,13 +382,12 @@ def _load_crls(entries: Sequence[Entry]) -> list[x509.CertificateRevocationList]
 
 
 def _describe_former_entries(plans: Sequence[_Plan]) -> list[protocol.FormerEntry]:
-    described = []
+    described: list[protocol.FormerEntry] = []
     for plan in plans:
         own_ids: set[str] = set()
         for key in plan.file.keys if plan.content.former else ():
             own_ids.update(trusted_cas.read_issuer_identifier(x509_loading.load_certificate(der)) for der in key.ders)
         for entry in plan.content.former:
-            described.append(
-                protocol.FormerEntry(ca_id=entry.ca_id, key_id=entry.key_id, is_own=entry.ca_id in own_ids)
-            )
+            is_own = entry.ca_id in own_ids
+            described.append({"ca_id": entry.ca_id, "name": entry.name, "key_id": entry.key_id, "is_own": is_own})
     return described

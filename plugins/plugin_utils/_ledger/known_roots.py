@@ -2,19 +2,20 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Answer which root CAs the hosts have had, and where. This reads the whole signing register.
+"""Answer which root CAs the hosts have had, and where.
 
 A root is a registered CA key with a CA certificate that names its own subject as its issuer. Certificates and locations
-are the claims of hosts, so they may only keep a key from being generated.
+are the claims of hosts, so they may only keep a key from being generated, or a root from being dropped.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes, signing_register, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import (
@@ -53,7 +54,10 @@ class KnownRoot:
 
 
 def list_current(vault: Vault) -> list[KnownRoot]:
-    """Return the roots whose keys are neither banned nor replaced by a rotation, the latest first."""
+    """Return the roots whose keys are neither banned nor replaced by a rotation, the latest first.
+
+    This reads the whole signing register.
+    """
     key_ids = signing_register.find_claimed_ca_keys(vault, signing_register.list_ids(vault))
     replacements = key_notes.read_replacements(vault, key_ids)
     key_ids -= {replacement.key_id for replacement in replacements}
@@ -68,6 +72,13 @@ def list_current(vault: Vault) -> list[KnownRoot]:
         if root_subjects:
             roots.append(KnownRoot(entry.key_id, root_subjects, _list_places(vault, entry, own, replacements)))
     return roots
+
+
+def list_origins(vault: Vault, key_ids: Collection[str]) -> set[Place]:
+    """Return the locations for which these keys were generated, or at which a rotation has replaced them."""
+    places = [Place(entry.host, entry.place) for entry in signing_register.read_proven(vault, key_ids)]
+    places += [Place(note.host, note.location) for note in key_notes.read_replacements(vault, key_ids)]
+    return {Place(place.host, KeyLocation.parse(place.location).identity_in_use) for place in places}
 
 
 def _read_root_subject(der: bytes) -> x509.Name | None:

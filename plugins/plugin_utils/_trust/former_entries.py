@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import FormerEntry, TrustRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_roots
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.ca_dependence import CaDependence
 
 
@@ -26,10 +27,11 @@ def list_needed(host: ManagedHost, request: TrustRequest, entries: Sequence[Form
         if not isinstance(entries, list):
             raise FormatError("they are not a list")
         for entry in entries:
-            canonical.check_fields(entry, {"ca_id": str, "key_id": str, "is_own": bool}, "an entry")
+            canonical.check_fields(entry, {"ca_id": str, "name": str, "key_id": str, "is_own": bool}, "an entry")
             if entry["key_id"]:
                 canonical.check_digest(entry["key_id"])
-    if host.vault is None:
+    entries = [entry for entry in entries if not _is_unlisted_root(host, request, entry)]
+    if host.vault is None or not entries:
         return [entry["ca_id"] for entry in entries if entry["is_own"]]
 
     dependence = CaDependence(host.vault, dict.fromkeys([*host.all_names, host.name]))
@@ -38,3 +40,17 @@ def list_needed(host: ManagedHost, request: TrustRequest, entries: Sequence[Form
     root_ids = {*needed, *map(trusted_cas.read_identifier, trusted_cas.load(request["roots"]))}
     crls = [entry for entry in entries if not entry["key_id"]]
     return needed + [crl["ca_id"] for crl in crls if dependence.needs_crl(crl["ca_id"], root_ids)]
+
+
+def _is_unlisted_root(host: ManagedHost, request: TrustRequest, entry: FormerEntry) -> bool:
+    """Return whether an entry is a root that was removed from the list on purpose.
+
+    A listed CA's former root has that CA's name, or else its key was generated for the same location.
+    """
+    listed = trusted_cas.load(request["declared_roots"])
+    if not entry["key_id"] or any(root.subject.rfc4514_string() == entry["name"] for root in listed):
+        return False
+    if host.vault is None:
+        return True
+    listed_origins = known_roots.list_origins(host.vault, [trusted_cas.read_key_id(root) for root in listed])
+    return listed_origins.isdisjoint(known_roots.list_origins(host.vault, [entry["key_id"]]))
