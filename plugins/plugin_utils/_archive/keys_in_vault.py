@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     destroyed_archives,
     freeze_standing,
+    prefetching,
     records,
     signing_register,
 )
@@ -64,6 +65,7 @@ def read(vault: Vault, public_keys: Mapping[str, bytes]) -> KeysInVault:
     ``public_keys`` has the DER public keys by key ID.
     """
     unique_ids = set(public_keys)
+    prefetching.fetch_archives(vault, unique_ids)
     revisions = records.read_revisions(vault, unique_ids)
     intact = records.list_intact(vault, chain.from_iterable(revisions.values()))
     entry_ids = signing_register.find_covering(vault, public_keys)

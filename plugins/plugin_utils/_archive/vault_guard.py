@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     SendStep,
     explain_malformed_reply,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, prefetching
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -92,6 +92,7 @@ class VaultGuard:
             The IDs of the archived keys that the vault expects on the host, by path or PKCS#11 URI.
         """
         vault.cache_reads()
+        prefetching.fetch_host(vault, self._host)
         expected = location_notes.find_expected(vault, self._host)
         self._expected = expected
         self._unchecked_vault = vault

@@ -93,6 +93,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.typed_valu
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     destroyed_archives,
+    prefetching,
     records,
     signing_conflicts,
     standing,
@@ -168,6 +169,8 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
     refuse_surrounding_whitespace([settings["key_owner"], *(item["key_owner"] for item in job.items)], "key_owner")
     _record_absent_agents(host, settings)
     groups, recipients, layer_warnings = read_groups(settings)
+    if placement.expected is None:
+        prefetching.fetch_host(host.vault, host.name)
     standing.require_in_service(host.vault, host.name)
     locations = [item["key"] for item in job.items]
     expected = lost_keys.find_expected_keys(

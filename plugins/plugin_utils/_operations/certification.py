@@ -81,6 +81,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     certificate_standing,
     holders,
     host_claims,
+    prefetching,
     standing,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
@@ -174,6 +175,9 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
     rows = _validate_inspection(inspection, len(items))
 
     plans = [_plan_item(job, item, row) for item, row in zip(items, rows)]  # 2, 3
+    to_certify = [plan.csr.content.key_id for plan in plans if plan.csr and plan.needs_certificate]
+    if host.vault:
+        prefetching.fetch_refusals(host.vault, to_certify)
     plans = _exclude_banned_keys(host, plans)
     plans = departed_certificates.refuse(host.vault, plans)
     plans = _exclude_shared_issued_paths(plans)

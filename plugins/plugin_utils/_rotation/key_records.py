@@ -13,7 +13,12 @@ from dataclasses import dataclass, field
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, signing_register, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    prefetching,
+    records,
+    signing_register,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -50,6 +55,7 @@ def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) 
     if vault is None or not sealed_keys:
         return KeyRecords()
 
+    prefetching.fetch_plans(vault, sealed_keys)
     first_revisions = records.read_first_revisions(vault, sealed_keys)
     generation_times = _find_archived_times(
         {key_id: [first] for key_id, first in first_revisions.items()}, host, sealed_keys

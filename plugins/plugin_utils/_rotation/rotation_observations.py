@@ -12,7 +12,11 @@ from functools import partial
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains, observed_standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificate_chains,
+    observed_standing,
+    prefetching,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     key_notes,
@@ -36,6 +40,7 @@ def record(state: RotationState) -> list[str]:
     """Record the keys and CAs as one task of rotated_keys leaves them, and return warnings."""
     if state.host.check_mode or state.host.vault is None:
         return []
+    prefetching.fetch_observations(state.host.vault, state.host.name)
     warnings = observed_keys.update(state.host.vault, state.host.name, partial(_apply, state))
     warnings += reported_revocations.record(state.host.vault, _list_revoked(state))
     if not state.criteria.compromised and (state.progress.is_first or state.prepared):

@@ -22,13 +22,13 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import cached_property
 from types import TracebackType
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNameError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNameError, VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.evidence import RollbackEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.read_cache import ReadCache
 
@@ -42,6 +42,9 @@ CONTENT_LIMIT = 700_000
 
 #: The number of names per page in the search for invalid names.
 _PAGE_SIZE = 1000
+
+#: With more paths, the single questions keep all connections busy, and answers could expire before they are used.
+_MAX_PREFETCHED = 64
 
 #: An alias for annotations inside vault classes, where the method ``list`` hides the built-in type.
 Paths = list[str]
@@ -57,6 +60,8 @@ class Vault(ABC):
     """
 
     address = ""
+    #: Whether each operation waits for the network, so that ``prefetch`` saves time.
+    _is_remote = False
     _cache: ReadCache | None = None
 
     @cached_property
@@ -104,6 +109,19 @@ class Vault(ABC):
         if self._cache:
             return self._cache.read(sorted_paths, self._read)
         return self._read(sorted_paths)
+
+    def prefetch(self, paths: Iterable[str] = (), series: Iterable[Callable[[int], str]] = ()) -> None:
+        """Read in one round what the caller is about to ask in several. Only speed depends on it.
+
+        Args:
+            series: For each numbered series, the path of a number. Its first object that is not cached is read.
+        """
+        if not (self._cache and self._is_remote):
+            return
+        wanted = [*paths, *map(self._cache.find_next, series)]
+        if len(wanted) <= _MAX_PREFETCHED:
+            with suppress(VaultForbidden):  # each question handles a refusal in its own way
+                self.read(wanted)
 
     def list(self, prefix: str, after: str = "", limit: int | None = None) -> Paths:
         """Return the full paths under a prefix in byte order, including those of destroyed objects.

@@ -88,6 +88,13 @@ class ReadCache:
         self._remember(created & notes, new)
         return created
 
+    def find_next(self, path_of: Callable[[int], str]) -> str:
+        """Return the path of the first object of a numbered series whose content is not remembered."""
+        number = 1
+        while self._permanent.get(path_of(number)) is not None:
+            number += 1
+        return path_of(number)
+
     def note_listed(self, paths: Iterable[str]) -> None:
         """Forget that these objects were missing, so that no later answer is older than their listing."""
         for path in paths:

@@ -51,6 +51,8 @@ _STALL_TIMEOUT = 3.0
 class OpenBaoVault(Vault):
     """A vault in the KV engine that the options name, accessed with the credential in the options."""
 
+    _is_remote = True
+
     def __init__(self, options: ServerOptions, writable: bool = True) -> None:
         """Prepare a client for a vault on an OpenBao or HashiCorp Vault server. It connects at the first operation.
 

@@ -47,7 +47,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
     Product,
     identify_product,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_tls import SharedContext
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_transports import prepare_tls
 
 # These libraries are loaded before Ansible forks (see open.py).
 try:
@@ -87,7 +87,7 @@ class Server:
         self.options = options
         self._product: Product | None = None
         self._idle_connections: list[Connection] = []
-        self._tls_context = SharedContext()
+        self._tls_context = prepare_tls(options)
         self._thread_pool: ThreadPoolExecutor | None = None
         self._thread_count = 0
         self._concurrent_items = 0

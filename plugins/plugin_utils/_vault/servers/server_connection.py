@@ -13,32 +13,25 @@
 from __future__ import annotations
 
 import json
-import os
 import re
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit
-from urllib.request import getproxies_environment
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import token_cache
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_transports, token_cache
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import (
     ServerOptions,
     is_loopback,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_tls import (
-    SharedContext,
-    SharedContextAdapter,
-)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_tls import SharedContext
 
 with suppress(ImportError):  # server.py reports that hvac is missing.
     import requests
-    from hvac.adapters import RawAdapter
 
-#: The timeouts for connecting and for reading, in seconds.
-_CONNECT_TIMEOUT = 5.0
+#: The longest wait for a response, in seconds.
 _READ_TIMEOUT = 30.0
 #: An unpaginated listing takes 68 bytes for each key, and an object has at most a million bytes.
 _MAX_RESPONSE_BYTES = 128_000_000
@@ -88,14 +81,14 @@ class Connection:
     def __init__(self, options: ServerOptions, tls_context: SharedContext) -> None:
         """Prepare an HTTP session with a vault server. It connects on first use."""
         self._options = options
-        self._session = _create_session(options)
-        self._session.mount("https://", SharedContextAdapter(tls_context))
-        self._proxies_by_url: dict[str, dict[str, str]] = {}
+        self._tls_context = tls_context
+        self._transports_by_url: dict[str, server_transports.Transport] = {}
         self._active_url = ""
 
     def close(self) -> None:
         """Disconnect from the server. A load balancer may then choose another node."""
-        self._session.close()
+        for transport in self._transports_by_url.values():
+            transport.close()
         self._active_url = ""
 
     def read_health(self, deadline: float) -> ServerResponse:
@@ -202,22 +195,20 @@ class Connection:
         """
         # Wait at least a second, so that one more attempt can find out what a slow server has already done.
         remaining = max(1.0, deadline - time.monotonic())
-        timeouts = (_CONNECT_TIMEOUT, min(_READ_TIMEOUT, remaining))
+        request = server_transports.Request(method, path, min(_READ_TIMEOUT, remaining), **request_args)
 
-        if url not in self._proxies_by_url:
-            self._proxies_by_url[url] = _find_proxies(self._options, url)
-        request_args["proxies"] = self._proxies_by_url[url]
-
-        # hvac replaces a session's verify=False with its own default.
-        adapter = RawAdapter(url, session=self._session, verify=self._session.verify, allow_redirects=False)
-        response = adapter.request(
-            method, f"/v1/{path}", raise_exception=False, timeout=timeouts, stream=True, **request_args
-        )
-
-        body = _read_body(response, deadline)
-        if response.is_redirect:
-            return build_retry_response(f"it redirects to another address ({response.status_code})")
-        return ServerResponse(response.status_code, body)
+        if url not in self._transports_by_url:
+            self._transports_by_url[url] = server_transports.create(self._options, url, self._tls_context)
+        transport = self._transports_by_url[url]
+        try:
+            reply = transport.send(request)
+            body = _read_body(reply.chunks, deadline)
+        except BaseException:
+            transport.close()  # the rest of this response must not answer another request
+            raise
+        if reply.is_redirect:
+            return build_retry_response(f"it redirects to another address ({reply.status})")
+        return ServerResponse(reply.status, body)
 
 
 def _is_active_node(leader: ServerResponse) -> bool:
@@ -225,48 +216,17 @@ def _is_active_node(leader: ServerResponse) -> bool:
     return leader.body.get("is_self") is True or leader.body.get("ha_enabled") is False
 
 
-def _create_session(options: ServerOptions) -> Any:
-    """Return a ``requests`` session with the TLS options."""
-    session = requests.Session()
-    session.verify = options.verify
-    session.cert = options.certificate
-
-    session.trust_env = False  # it would search the environment for every HTTP request
-    if _is_remote(options):
-        # Apply the settings that trust_env provides in addition to proxies.
-        session.auth = requests.utils.get_netrc_auth(options.url)
-        if options.verify is True:
-            session.verify = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE") or True
-    return session
-
-
-def _find_proxies(options: ServerOptions, url: str) -> dict[str, str]:
-    """Return the environment's proxies for a node's URL. A server on the loopback interface never uses a proxy."""
-    # Without proxy variables, urllib on macOS queries the system configuration, which crashes a forked process.
-    if not _is_remote(options) or not getproxies_environment():
-        return {}
-    try:
-        return dict(requests.utils.get_environ_proxies(url))
-    except ValueError as error:
-        raise requests.exceptions.InvalidURL(url) from error
-
-
-def _is_remote(options: ServerOptions) -> bool:
-    return not is_loopback(urlsplit(options.url).hostname or "")
-
-
-def _read_body(response: Any, deadline: float) -> Mapping[str, Any]:
+def _read_body(chunks: Iterable[bytes], deadline: float) -> Mapping[str, Any]:
     """Read the body of a streamed HTTP response, and return its JSON object or else an empty mapping.
 
     Raises:
         requests.Timeout: The body is not complete by the deadline, or exceeds the size limit.
     """
     content = bytearray()
-    with response:
-        for chunk in response.iter_content(1 << 16):
-            content += chunk
-            if len(content) > _MAX_RESPONSE_BYTES or time.monotonic() > deadline:
-                raise requests.Timeout("the response does not end")
+    for chunk in chunks:
+        content += chunk
+        if len(content) > _MAX_RESPONSE_BYTES or time.monotonic() > deadline:
+            raise requests.Timeout("the response does not end")
 
     try:
         body = json.loads(bytes(content))

@@ -9,6 +9,7 @@ A message never contains a credential or a response body, except for the server'
 
 from __future__ import annotations
 
+import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
@@ -31,7 +32,7 @@ def translate_errors(options: ServerOptions) -> Iterator[None]:
     """
     try:
         yield
-    except requests.exceptions.SSLError as error:
+    except (requests.exceptions.SSLError, ssl.SSLError) as error:
         if any(text in str(error) for text in _CONNECTION_CLOSED):
             raise requests.ConnectionError("the connection was closed") from error
         remedy = (

@@ -30,7 +30,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultUnavailable,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server as server_module
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_connection
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import (
+    server_connection,
+    server_transports,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao import OpenBaoVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils._vault.scripted_server import ScriptedServer
@@ -250,18 +253,17 @@ def _clock(monkeypatch):
 def _read_timeouts(monkeypatch, clock):
     """The read timeout of each HTTP request that the client attempts. One that expires advances the clock."""
     read_timeouts = []
-    real_send = requests.Session.send
+    real_send = server_transports.DirectTransport.send
 
-    def send(session, request, **options):
-        _connect_timeout, read_timeout = options["timeout"]
-        read_timeouts.append(read_timeout)
+    def send(transport, request):
+        read_timeouts.append(request.timeout)
         try:
-            return real_send(session, request, **options)
-        except requests.ReadTimeout:
-            clock.sleep(read_timeout)
+            return real_send(transport, request)
+        except requests.Timeout:
+            clock.sleep(request.timeout)
             raise
 
-    monkeypatch.setattr(requests.Session, "send", send)
+    monkeypatch.setattr(server_transports.DirectTransport, "send", send)
     return read_timeouts
 
 
@@ -664,7 +666,7 @@ def _remote_from_a_mac(monkeypatch):
 
     for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
         monkeypatch.delenv(name)
-    monkeypatch.setattr(server_connection, "is_loopback", lambda host: False)
+    monkeypatch.setattr(server_transports, "is_loopback", lambda host: False)
     monkeypatch.setattr("requests.utils.getproxies", read_proxies)
     monkeypatch.setattr(
         "requests.utils.proxy_bypass", lambda host: urllib.request.proxy_bypass_environment(host, read_proxies())
@@ -742,3 +744,24 @@ def test_losing_the_last_use_of_a_token_is_not_blamed_on_the_policy():
     with ScriptedServer(answer) as server, opened(server, auth_method="approle", role_id="r") as vault:  # noqa: SIM117
         with pytest.raises(VaultForbidden, match="token_num_uses=5"):
             vault.read(["events/1"])
+
+
+def test_a_refused_prefetch_leaves_the_question_to_its_caller():
+    def answer(request):
+        return DENIED if "/data/" in request.path else METADATA
+
+    with ScriptedServer(answer) as server, opened(server) as vault:
+        vault.cache_reads()
+        vault.prefetch(["freezes/ban/1"])
+        assert server.requests
+        assert vault.exists(["freezes/ban/1"])
+
+
+@pytest.mark.usefixtures("remote_from_a_mac")
+def test_a_login_in_netrc_is_sent(tmp_path, monkeypatch, certificate):
+    (tmp_path / "netrc").write_text("machine 127.0.0.1 login a password b")
+    monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))
+    ca_cert = str(certificate("here")[0])
+    with ScriptedServer(in_turn(METADATA), certificate("here")) as server, opened(server, ca_cert=ca_cert) as vault:
+        assert vault.exists(["events/1"])
+        assert server.requests[0].headers["Authorization"] == "Basic YTpi"

@@ -150,3 +150,23 @@ def test_no_duty_may_destroy_what_is_remembered():
     prefixes = re.findall("'(.+?)'", re.search("for prefix in (.*)", policy)[1])
     assert "sealed" in prefixes
     assert not any(f"{prefix}/".startswith(read_cache.PERMANENT) for prefix in prefixes)
+
+
+def test_prefetched_answers_last_only_until_the_next_write(vault, other, queries):
+    vault._is_remote = True
+    vault.read([RECORD])
+    vault.prefetch([BAN], series=["records/1/{}".format])
+    queries.clear()
+    assert not vault.exists([BAN]) and not vault.read(["records/1/2"])
+    assert not queries
+
+    change_elsewhere(other)
+    write(vault, None)
+    assert vault.exists([BAN])
+
+
+@pytest.mark.parametrize(("is_remote", "count"), [(False, 1), (True, 100)])
+def test_nothing_is_prefetched_where_that_saves_no_time(vault, queries, is_remote, count):
+    vault._is_remote = is_remote
+    vault.prefetch(f"signing/{number}" for number in range(count))
+    assert not queries
