@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -27,6 +28,8 @@ class Fleet:
 
     name: str
     ssh_hosts: int = len(HOSTS)
+    #: Whether plays and commands run as root on the SSH hosts.
+    becomes: bool = False
 
     @property
     def hosts(self) -> list[str]:
@@ -39,7 +42,7 @@ class Fleet:
     def run(self, host: str, command: str, stdin: str = "") -> str:
         """Run a shell command on a host, and return its output."""
         if self.name == SSH:
-            return on_host(host, command, stdin)
+            return on_host(host, f"sudo sh -c {shlex.quote(command)}" if self.becomes else command, stdin)
         return subprocess.run(["sh", "-c", command], input=stdin, stdout=subprocess.PIPE, text=True, check=True).stdout
 
     def write_inventory(self, folder: Path, variables: dict) -> list[Path]:
@@ -48,7 +51,7 @@ class Fleet:
         if self.name == SSH:
             running = yaml.safe_load((FLEET / "inventory.yml").read_text())["fleet"]
             hosts = {host: running["hosts"][host] for host in self.hosts}
-            variables = {**running["vars"], **variables}
+            variables = {**running["vars"], **variables, "ansible_become": self.becomes}
         else:
             hosts = {host: {} for host in self.hosts}
             variables = {**variables, "ansible_connection": "local", "ansible_python_interpreter": sys.executable}
@@ -62,11 +65,13 @@ class Job:
     Both sides sign on ``ca_host``. Without one, we sign on the controller and the peer signs on each host.
     """
 
+    _reloads_nginx = False
+
     def __init__(self, fleet: Fleet, keys: int, ca: Path, ca_host: str | None = None) -> None:
         self._ca_host = ca_host
         self.fleet, self.keys, self._ca = fleet, keys, ca
         self.folder = Path(tempfile.mkdtemp(dir=FOLDER, prefix="job-"))
-        parent = on_host(HOSTS[0], "pwd") if fleet.name == SSH else FOLDER
+        parent = fleet.run(HOSTS[0], "echo ~") if fleet.name == SSH else FOLDER
         self._base = f"{parent}/{self.folder.name}"
         self._directory = f"{self._base}/{{{{ inventory_hostname }}}}"
         self._sample = sorted({fleet.hosts[0], fleet.hosts[len(fleet.hosts) // 2], fleet.hosts[-1]})
@@ -86,6 +91,8 @@ class Job:
             }
             for path, name, (usage, _key_usage) in self._list_keys()
         ]
+        if self._reloads_nginx:
+            keys[-1]["reload"] = "nginx"
         if self._ca_host:
             ca = {"host": self._ca_host, "key": f"{self._base}/ca/ca.key", "certificate": f"{self._base}/ca/ca.pem"}
         else:
@@ -110,7 +117,8 @@ class Job:
             for host in self.fleet.hosts:
                 self._copy_ca(host, f"{self._base}/{host}")
         keys = [{"path": path, "name": name, "key_usage": usages[1]} for path, name, usages in self._list_keys()]
-        return self.fleet.write_inventory(self.folder, {"bench_keys": keys, **ca})
+        handlers = ["Reload nginx"] if self._reloads_nginx else []
+        return self.fleet.write_inventory(self.folder, {"bench_keys": keys, "bench_handlers": handlers, **ca})
 
     def verify(self) -> None:
         """On the first, middle and last host: each CSR and certificate matches its key, and the chain verifies."""
@@ -141,3 +149,35 @@ class Job:
             (f"{self._directory}/{name}", f"{name}.{{{{ inventory_hostname }}}}.example.com", _USAGES[number % 2])
             for number, name in enumerate(names)
         ]
+
+
+class NginxJob(Job):
+    """A job whose last key the running nginx of each host serves, once it is reloaded."""
+
+    _reloads_nginx = True
+
+    def __init__(self, fleet: Fleet, keys: int, ca: Path, ca_host: str) -> None:
+        super().__init__(fleet, keys, ca, ca_host)
+        for host in fleet.hosts:
+            path = f"{self._base}/{host}/key{keys}"
+            site = f"server {{ listen 443 ssl; ssl_certificate {path}.pem; ssl_certificate_key {path}.key; }}"
+            fleet.run(host, "cat >/etc/nginx/sites-enabled/default", site)
+
+    def verify(self) -> None:
+        """Also require that nginx presents the certificate within ten seconds."""
+        super().verify()
+        for host in self._sample:
+            script = f"""installed="$(openssl x509 -in {self._base}/{host}/key{self.keys}.pem)"
+                for attempt in $(seq 10); do
+                    test "$installed" = "$(openssl s_client -connect 127.0.0.1:443 | openssl x509)" && exit
+                    sleep 1
+                done
+                exit 1"""
+            self.fleet.run(host, script)
+
+
+def start_nginx(fleet: Fleet) -> None:
+    """Install and start nginx on the SSH hosts."""
+    install = "apt-get install -y -qq --no-install-recommends -o Dpkg::Options::=--force-unsafe-io nginx"
+    for host in fleet.hosts:
+        fleet.run(host, f"{install} && echo >/etc/nginx/sites-enabled/default && service nginx start")

@@ -21,7 +21,7 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from job_fleet import SSH, Fleet, Job
+from job_fleet import SSH, Fleet, Job, NginxJob, start_nginx
 from measure import BUILD, CHECKOUT, FLEET_NAME, FOLDER, LOOP, OURS, PLAYS, Side, fresh_folder, install_library, play
 from orphans import Orphans
 from production_table import RUNS, Cost, Costs, print_events, print_plays
@@ -69,11 +69,20 @@ class Bench:
         for run in RUNS:
             for side, playbooks, job, inventory, costs in sides:
                 if run in runs and run in playbooks:
-                    cost = self._run_verified(run, side, playbooks[run], job, inventory)
-                    costs.rounds[run, hosts].append(cost)
-                    figures = f"{cost.wall:.2f} s, {cost.cpu:.2f} s CPU, {cost.requests} requests"
-                    print(f"  {fleet}, {side.name}, {run}: {figures}", file=sys.stderr)
+                    _record(costs, run, side, fleet, self._run_verified(run, side, playbooks[run], job, inventory))
         require_archived(vault, 2 * hosts if "due" in runs else hosts)
+        if "nginx" in runs:
+            self._run_with_nginx(Fleet(SSH, hosts, becomes=True), ours, peer)
+
+    def _run_with_nginx(self, fleet: Fleet, ours: Costs, peer: Costs | None) -> None:
+        """Add the cost of another first run, as root, that ends with a reload."""
+        job = NginxJob(fleet, _KEYS, self._ca, _CA_HOST)
+        inventory = job.write_our_inventory(_create_vault(self._server), self._groups)
+        _record(ours, "nginx", OURS, fleet, self._run_verified("first", OURS, _OUR_PLAYBOOKS["first"], job, inventory))
+        if peer:
+            job = NginxJob(fleet, _KEYS, self._ca, _CA_HOST)
+            cost = self._run_verified("first", LOOP, _PEER_PLAYBOOKS["first"], job, job.write_peer_inventory())
+            _record(peer, "nginx", LOOP, fleet, cost)
 
     def _run_verified(self, run: str, side: Side, playbook: str, job: Job, inventory: list[Path]) -> Cost:
         has_files = run not in ("ping", "first")
@@ -97,6 +106,12 @@ class Bench:
         elif has_files and old_files != _hash_files(job):
             sys.exit(f"{playbook} changed a key, a CSR or a certificate although it had nothing to do.")
         return cost
+
+
+def _record(costs: Costs, run: str, side: Side, fleet: Fleet, cost: Cost) -> None:
+    costs.rounds[run, len(fleet.hosts)].append(cost)
+    figures = f"{cost.wall:.2f} s, {cost.cpu:.2f} s CPU, {cost.requests} requests"
+    print(f"  {fleet}, {side.name}, {run}: {figures}", file=sys.stderr)
 
 
 def _hash_files(job: Job) -> set[str]:
@@ -125,6 +140,8 @@ def measure_plays(server: DistantServer, options: argparse.Namespace) -> None:
     sizes = sorted(set(options.hosts))
     ours, peer = Costs(), Costs()
     with _start_hosts(max(sizes)):
+        if "nginx" in options.runs:
+            start_nginx(Fleet(SSH, max(sizes), becomes=True))
         bench = Bench(server)
         play(OURS, _PING)  # opens the SSH connections
         if options.warm_up:

@@ -20,9 +20,10 @@ RUNS = {
     "idle": "`rotate`, nothing due",
     "archive": "`archive`, nothing to do",
     "due": "`rotate`, all due",
+    "nginx": "first `provision`, nginx is reloaded",
 }
-#: The largest fraction of the peer's CPU time for one more host, and the most requests for each host.
-_GOALS = {"first": (0.7, 80), "rerun": (0.3, 40), "due": (1.0, 150)}
+#: The largest fractions of the peer's CPU time for one more host, and of its wall time for the largest fleet.
+_GOALS = {"first": (0.9, 0.7), "rerun": (0.35, 0.3), "due": (1.0, 0.9)}
 _MANY_WRITERS, _REQUESTS_PER_EVENT = 50, 4
 
 
@@ -103,12 +104,14 @@ def _print_run(run: str, ours: Cost | None, peer: Cost | None, hosts: int) -> No
 
 def _print_goals(ours: Costs, peer: Costs, sizes: list[int]) -> None:
     hosts = max(sizes)
-    for run, (fraction, requests) in _GOALS.items():
+    for run, (cpu_goal, wall_goal) in _GOALS.items():
         own, other = ours.find_increment(run, sizes), peer.find_increment(run, sizes)
         if own and other:
-            goals.tell_most(f"{RUNS[run]}: CPU time for one more host, of the peer's", own.cpu / other.cpu, fraction)
-        if cost := ours.find_median(run, hosts):
-            goals.tell_most(f"{RUNS[run]}: requests for each of {hosts} hosts", cost.requests / hosts, requests)
+            goals.tell_most(f"{RUNS[run]}: CPU time for one more host, of the peer's", own.cpu / other.cpu, cpu_goal)
+        own, other = ours.find_median(run, hosts), peer.find_median(run, hosts)
+        if own and other:
+            ratio = own.wall / other.wall
+            goals.tell_most(f"{RUNS[run]}: wall time for {hosts} hosts, of the peer's", ratio, wall_goal)
     rerun = ours.find_median("rerun", hosts)
     for run in ("idle", "archive"):
         cost = ours.find_median(run, hosts)

@@ -52,3 +52,10 @@
       loop: "{{ bench_certificates.results }}"
       loop_control:
         label: "{{ item.item.item.name }}"
+      notify: "{{ bench_handlers | default([]) }}"
+
+  handlers:
+    - name: Reload nginx
+      ansible.builtin.service:
+        name: nginx
+        state: reloaded
