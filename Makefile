@@ -316,6 +316,16 @@ core: collection ## Run the demo and ansible-test sanity on the latest release o
 	@KEYOPS_VENV=$(core_venv) $(run) tests/tools/stage core demo/run
 	@KEYOPS_VENV=$(core_venv) $(run) tests/tools/lint sanity
 
+over_ssh := tests/integration/plays/test_reused_process.py tests/integration/leaks/test_leak_hunt.py \
+	tests/integration/archive/test_crash.py::test_a_kill_of_ansible_playbook tests/integration/rotation/test_rotation.py::test_a_kill_of_the_playbook
+
+.PHONY: core-ssh
+core-ssh: setup ## Test the hosts' reused process on one ansible-core, with kills and the leak hunt (root; ANSIBLE_CORE=2.16)
+	$(if $(ANSIBLE_CORE),,$(error Name a version, as in: make core-ssh ANSIBLE_CORE=2.16))
+	@tests/tools/venv $(core_venv)-ssh dev $(core_python)
+	@$(run) $(build)/uv/bin/python -m pip --python $(core_venv)-ssh install --quiet --upgrade 'ansible-core==$(ANSIBLE_CORE).*'
+	@KEYOPS_VENV=$(core_venv)-ssh $(run) tests/tools/stage $@ pytest $(slowest) -k 'not local' $(over_ssh)
+
 .PHONY: molecule-default
 molecule-default: setup ## Generate, archive, lose and recover a key on this machine, without root
 	@$(run) tests/tools/stage $@ $(warm) molecule test

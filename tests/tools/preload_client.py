@@ -26,16 +26,22 @@ def ask(path: str) -> bytes:
     server.connect(path)
     umask = os.umask(0o77)
     os.umask(umask)
-    request = marshal.dumps((sys.argv, dict(os.environb), os.getcwd(), umask, surroundings()))
+    arguments = sys.orig_argv[-2:] if is_step_server() else sys.argv
+    request = marshal.dumps((arguments, dict(os.environb), os.getcwd(), umask, surroundings()))
     files = b"".join(number.to_bytes(4, sys.byteorder) for number in range(3))
     server.sendmsg([request], [(SOL_SOCKET, SCM_RIGHTS, files)])
     return server.recv(1)
 
 
+def is_step_server() -> bool:
+    """Whether this is the process that runs a task's steps on an SSH host."""
+    return sys.argv == ["-c"] and "keyops_steps" in getattr(sys, "orig_argv", [""])[-1]
+
+
 def is_served() -> bool:
     """Whether this is ansible-playbook, or a module: Ansible gives Python that as its input, or as a file."""
     program = sys.argv[0]
-    return program == "" or "/AnsiballZ_" in program or program.endswith("/ansible-playbook")
+    return program == "" or "/AnsiballZ_" in program or program.endswith("/ansible-playbook") or is_step_server()
 
 
 _path = os.environ.get("KEYOPS_PRELOAD", "")

@@ -153,9 +153,11 @@ class WarmProcess:
         if self.plays:
             warm_ansible.start_play()
         before = set(sys.modules)
+        note = self.notes / str(os.getpid())  # the program's children return here too
         code = execute(arguments)
         loaded = [name for name in sys.modules if name not in before and self.may_preload(name)]
-        (self.notes / str(os.getpid())).write_text("\n".join(loaded))
+        with note.open("a") as file:
+            print(*loaded, file=file)
         atexit._run_exitfuncs()
         if "pkcs11" in sys.modules:
             sys.modules["pkcs11"]._loaded.clear()  # ends the libraries, as the end of a program does
@@ -175,7 +177,10 @@ def execute(arguments: list[str]) -> int:
     sys.argv = arguments
     program = sys.modules["__main__"] = types.ModuleType("__main__")
     try:
-        source = Path(arguments[0]).read_bytes() if arguments[0] else sys.stdin.buffer.read()
+        if arguments[0] == "-c":
+            source = arguments.pop().encode()
+        else:
+            source = Path(arguments[0]).read_bytes() if arguments[0] else sys.stdin.buffer.read()
         exec(compile(source, arguments[0] or "<stdin>", "exec"), program.__dict__)
     except SystemExit as end:
         return end.code if isinstance(end.code, int) else int(end.code is not None)

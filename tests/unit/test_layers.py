@@ -29,7 +29,7 @@ PREFIX = "ansible_collections.keyops.lifecycle.plugins."
 HOST_LAYERS = [
     ["_protocol"],
     ["_remedies", "_errors", "_algorithms", "_options", "_masking", "_importing", "_supported", "_mistaken_secrets"],
-    ["_predictions", "_platform", "_logins", "_fips", "_sync_points"],
+    ["_predictions", "_platform", "_logins", "_fips", "_sync_points", "_step_server"],
     ["_model", "_host_task"],
     ["_formats"],
     ["_fs"],

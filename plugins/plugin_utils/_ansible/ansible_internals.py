@@ -10,6 +10,9 @@
   and sets facts), so the output is sanitized first.
 - ``_configure_module`` embeds the options in the module. They are masked afterwards, because ``ANSIBLE_DEBUG`` prints
   them. The script that it returns gets a faster importer (module_utils/_importing.py).
+- ``_low_level_execute_command`` pipes that script to the host's Python. Over SSH, the task's ``HostProcess`` gets it.
+- The ssh plugin calls ``_send_initial_data`` with its client, once become has succeeded. ``_lend_ssh_client`` replaces
+  it to start that process.
 - ``_is_pipelining_enabled`` decides whether the module is piped to the host or written to a file there.
 - ``finalize_task_arg`` evaluates an option. Since ansible-core 2.19, an error there is printed three times, with the
   role's source code. An error from one of our filters or lookups is therefore converted to an ordinary task failure.
@@ -36,28 +39,38 @@ import functools
 import gc
 import os
 import re
+import shlex
+import subprocess
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 from ansible import constants as C
-from ansible import context
+from ansible import context, release
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.inventory.manager import split_host_pattern
+from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.plugins.loader import action_loader, filter_loader, lookup_loader, test_loader
 from ansible.plugins.lookup import inventory_hostnames
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown, HostError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output, sudo_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output, host_process, sudo_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_names import REUSE_PROCESS
 
 _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
 #: The only member of an option that could not be evaluated.
 _UNEVALUATED = "__keyops_unevaluated"
 #: Where Ansible's script for a host ends its definitions, and starts to unpack and run the module.
 _START_OF_MAIN = b"\nif __name__ == "
+#: The releases of ansible-core, and the plugins, with which a ``HostProcess`` is known to work.
+_RELEASES_WITH_PROCESS = tuple(f"2.{minor}." for minor in range(16, 23))
+_PLUGINS_WITH_PROCESS = re.compile(r"ansible(_collections\.ansible\.builtin)?\.plugins\.(connection\.ssh|become\.sudo)")
+#: The exit status of an SSH client whose connection has failed.
+_SSH_FAILED = 255
 #: The lookups that the roles use for each host.
 _LOOKUPS = (
     "ansible.builtin.varnames",
@@ -101,6 +114,10 @@ class ModuleRunner(ActionBase):
     _filtered: list[list[str]]
     #: The last module output as the host has sent it.
     _raw_output: Mapping[str, Any]
+    #: Shared by all actions that run within one task.
+    _host_process: host_process.HostProcess | None = None
+    #: The module that ``run_module`` is running, if that process may run it.
+    _module_for_process: str | None = None
 
     @classmethod
     def prepare_worker(cls) -> None:
@@ -126,6 +143,7 @@ class ModuleRunner(ActionBase):
         """Run a module on the task's host, and return its result without members that set facts or add hosts."""
         filtered: list[list[str]] = []
         self._filtered = filtered
+        self._module_for_process = name.rpartition(".")[2] if self._may_use_process(name, task_vars) else None
         with buffered_python():
             result = self._execute_module(module_name=name, module_args=options, task_vars=task_vars)
         if not filtered:
@@ -179,6 +197,7 @@ class ModuleRunner(ActionBase):
             for defaults in self._task.module_defaults or ():
                 task.args.update(self._templar.template(defaults.get(entry, {})))
         task.args.update(options)
+        action._host_process = self._host_process
         if configure:
             configure(action)
         try:
@@ -341,9 +360,99 @@ class ModuleRunner(ActionBase):
         self.mask_module_options(module_args)
         return _add_importer(built)
 
+    @contextlib.contextmanager
+    def _share_host_process(self) -> Iterator[None]:
+        """Let the steps within the block share a process on the host. It ends with the outermost such block."""
+        if self._host_process:
+            yield
+            return
+        self._host_process = host_process.HostProcess()
+        try:
+            yield
+        finally:
+            self._host_process.stop()
+            self._host_process = None
+
+    def _may_use_process(self, module: str, task_vars: Mapping[str, Any]) -> bool:
+        """Return whether the task's process may run a module. Raise OptionError if the user's variable is invalid."""
+        if self._host_process is None or module.startswith("ansible.") or not _supports_process(self._connection):
+            return False
+        variables = task_vars.get("ansible_delegated_vars", {}).get(self._delegated_host, task_vars)
+        if REUSE_PROCESS not in variables:
+            return True
+        try:
+            return bool(boolean(evaluate(self._templar, variables, REUSE_PROCESS)))
+        except TypeError as error:
+            raise OptionError(f"{REUSE_PROCESS}: set it to true or false") from error
+
+    def _low_level_execute_command(self, cmd: str, *args: Any, **kwargs: Any) -> Any:
+        """Run a module's script in the task's process if that is possible, and any other command as Ansible does."""
+        execute = super()._low_level_execute_command
+        process = self._host_process
+        script = kwargs.get("in_data")
+        step = None
+        if self._module_for_process and isinstance(script, bytes):
+            step = host_process.split_script(self._module_for_process, script)
+        if step is None or process is None or process.has_failed_to_start:
+            return execute(cmd, *args, **kwargs)
+
+        if not process.is_running:
+            with _lend_ssh_client(self._connection, process):
+                ended = execute(f"{cmd} {shlex.join(process.arguments)}", in_data=process.program)
+                if not process.has_failed_to_start:  # become has failed, and a second attempt could lock the account
+                    return ended
+        output = process.run(step)
+        if output is None:
+            return execute(cmd, *args, **kwargs)
+
+        stderr = output.stderr.decode(errors="replace")
+        if output.status != _SSH_FAILED:
+            return {"rc": output.status, "stdout": output.stdout.decode(errors="replace"), "stderr": stderr}
+        if self._connection.get_option("reconnection_retries"):
+            return execute(cmd, *args, **kwargs)
+        reason = escape_controls(stderr.strip().rpartition("\n")[2])
+        raise AnsibleConnectionFailure(f"The SSH connection was lost during a step; run again. {reason}".strip())
+
     def _is_pipelining_enabled(self, module_style: str, wrap_async: bool = False) -> bool:
         """Force pipelining for Python modules, whatever the user has configured."""
         return module_style == "new"
+
+
+def _supports_process(connection: Any) -> bool:
+    """Return whether a ``HostProcess`` is known to work with this Ansible, connection and become method."""
+    if not release.__version__.startswith(_RELEASES_WITH_PROCESS):
+        return False
+    if not _PLUGINS_WITH_PROCESS.fullmatch(type(connection).__module__):
+        return False
+    if connection.become and not _PLUGINS_WITH_PROCESS.fullmatch(type(connection.become).__module__):
+        return False
+    has_login_password = connection.get_option("password") or connection._play_context.password
+    return not has_login_password and connection._shell.SHELL_FAMILY == "sh"
+
+
+class _ClientTaken(BaseException):
+    """Leaves the ssh plugin, which would wait for its client to exit, and would retry after an ordinary exception."""
+
+
+@contextlib.contextmanager
+def _lend_ssh_client(connection: Any, process: host_process.HostProcess) -> Iterator[None]:
+    """Offer the SSH client that the block starts to a process, and leave the block as soon as that process runs.
+
+    Until then, the ssh plugin handles the login, become, errors and retries as usual.
+    """
+
+    def attach(stdin: IO[bytes], _program: bytes, client: subprocess.Popen[bytes]) -> None:
+        process.attach(client)
+        if process.is_running:
+            raise _ClientTaken
+        stdin.close()
+
+    connection._send_initial_data = attach
+    try:
+        with contextlib.suppress(_ClientTaken):
+            yield
+    finally:
+        del connection._send_initial_data
 
 
 def _list_action_groups(name: str, action: Any) -> list[str]:

@@ -225,7 +225,8 @@ class LifecycleAction(ModuleRunner):
         self._variables = task_vars or {}
         self._user_options = self._take_and_mask_options(self._mask)
         super().run(tmp, task_vars)
-        result = self._run_and_catch_errors()
+        with self._share_host_process():
+            result = self._run_and_catch_errors()
         if result.get("failed") and self.notes_failure and not (self._hides_result or self._ignores_failure):
             is_for_all = self._runs_once and self._is_in_lockstep()
             host = failure_notes.ALL_HOSTS if is_for_all else str(self._variables.get("inventory_hostname"))

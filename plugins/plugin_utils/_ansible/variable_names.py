@@ -4,8 +4,9 @@
 
 """Find mistyped variables. The valid names are read from the roles and playbooks, so no separate list can go stale.
 
-A variable that users set is listed in a role's argument spec, or is used by a playbook that does not define it. Every
-other name with the prefix is a result for plays to read. Internal names begin with ``__keyops_`` and are not checked.
+A variable that users set is listed in a role's argument spec, or is used by a playbook that does not define it. Only
+the setting of connections belongs to neither. Every other name with the prefix is a result for plays to read.
+Internal names begin with ``__keyops_`` and are not checked.
 """
 
 from __future__ import annotations
@@ -17,6 +18,8 @@ from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 PREFIX = "keyops_"
+#: Set to false, it makes each step on an SSH host a call of its own. Every action reads it.
+REUSE_PROCESS = "keyops_reuse_process"
 
 _COLLECTION = Path(__file__).parents[3]
 _NAME = re.compile(rf"\b{PREFIX}[a-z0-9_]+")
@@ -38,7 +41,7 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
         given: The names that the user has set. A read-only variable among them counts as unknown.
     """
     names = {name for name in variables if name.startswith(PREFIX)} - _FACTS
-    unknown = names - _list_all() - _INPUTS
+    unknown = names - _list_all() - _INPUTS - {REUSE_PROCESS}
     read_only = names.intersection(given) - list_settable() - _INPUTS
     return sorted(name for name in unknown | read_only if not _is_registered(variables[name]))
 
@@ -81,7 +84,7 @@ def find_nearest(name: str) -> str:
 @functools.cache
 def list_settable() -> frozenset[str]:
     """Return the names of the variables that users may set."""
-    names = _find_names(_OPTION, "roles/*/meta/argument_specs.yml")
+    names = _find_names(_OPTION, "roles/*/meta/argument_specs.yml") | {REUSE_PROCESS}
     for playbook in _read_texts("playbooks/*.yml"):
         names |= set(_NAME.findall(playbook)) - set(_DEFINED_BY_PLAYBOOK.findall(playbook))
     return frozenset(names)

@@ -183,9 +183,12 @@ def test_what_a_kill_leaves_is_reported_and_harmless(rounds: Rounds) -> None:
 @pytest.mark.full
 @pytest.mark.parametrize("name", ["archiving", "recovering"])
 @pytest.mark.parametrize("victim", ["controller", "all"])
-def test_a_kill_of_ansible_playbook(rounds: Rounds, quick_folder: Path, name: str, victim: str) -> None:
+@pytest.mark.parametrize("connection", ["local", "ssh"])
+def test_a_kill_of_ansible_playbook(
+    rounds: Rounds, quick_folder: Path, name: str, victim: str, connection: str
+) -> None:
     """The same through Ansible; when only the controller dies, what runs on the host runs on to its end."""
-    controller = Controller(quick_folder, environment=OWN_PYTHON)
+    controller = Controller(quick_folder, environment=OWN_PYTHON, connection=connection)
     for dummy in range(soak.times(1, soaked=5)):
         attempt = rounds.next(JOBS[name].prepare)
         tasks = _tasks(attempt, name)

@@ -99,9 +99,10 @@ def test_a_kill_at_a_random_moment(hosts: Hosts) -> None:
 
 @pytest.mark.full
 @pytest.mark.parametrize("what", ["all", "module", "controller"])
-def test_a_kill_of_the_playbook(hosts: Hosts, what: str) -> None:
+@pytest.mark.parametrize("connection", ["local", "ssh"])
+def test_a_kill_of_the_playbook(hosts: Hosts, what: str, connection: str) -> None:
     """Whole runs, modules alone, the controller alone; the next run finishes. Certificates as in rotation.md."""
-    controller = Controller(hosts.scene.folder, environment=OWN_PYTHON)
+    controller = Controller(hosts.scene.folder, environment=OWN_PYTHON, connection=connection)
     for number in range(soak.times(1, soaked=4)):
         rotated = hosts.next()
         variables = rotated.variables(hosts.scene.folder)
@@ -140,12 +141,12 @@ def _kill(play: Play, what: str) -> None:
 
 
 def _kill_next_module(play: Play) -> None:
-    """A pipelined module is a Python without arguments."""
+    """A pipelined module is a Python without arguments, or one that serves a task's steps."""
     while play.process.poll() is None:
         for pid in find_processes_with(play.mark):
             with suppress(OSError):
                 arguments = Path(f"/proc/{pid}/cmdline").read_bytes().rstrip(b"\0").split(b"\0")
-                if len(arguments) == 1 and b"python" in arguments[0]:
+                if b"python" in arguments[0] and (len(arguments) == 1 or b"keyops_steps" in arguments[-1]):
                     time.sleep(random.uniform(0, 0.3))
                     os.kill(pid, signal.SIGKILL)
                     return

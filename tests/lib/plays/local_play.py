@@ -62,11 +62,13 @@ class Controller:
     Attributes:
         started: The number of runs so far, which makes the names of their files unique.
         environment: Additional environment variables for every run.
+        connection: With ``ssh``, the steps of a task share one process. Its client runs the command on this machine.
     """
 
     folder: Path
     started: int = 0
     environment: dict[str, str] = field(default_factory=dict)
+    connection: str = "local"
 
     def start(self, host: story.Machine, tasks: list[dict], *arguments: str) -> Play:
         """Start ansible-playbook with these tasks for one test host, and return the running play.
@@ -118,7 +120,8 @@ class Controller:
         name = f"{self.started}-{host.name}"
         output = self.folder / f"{name}.out"
         inventory = self.folder / f"{name}.inventory"
-        inventory.write_text(f"{host.name} ansible_connection=local ansible_python_interpreter={sys.executable}\n")
+        settings = f"ansible_connection={self.connection} ansible_ssh_executable={CHECKOUT}/tests/tools/local-ssh"
+        inventory.write_text(f"{host.name} {settings} ansible_python_interpreter={sys.executable}\n")
 
         mark = f"KEYOPS_TEST_RUN={secrets.token_hex(16)}"
         mark_name, mark_value = mark.split("=")
