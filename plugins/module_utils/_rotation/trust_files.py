@@ -230,6 +230,11 @@ class _Update:
         content = plan.content
         if plan.gap and plan.gap["is_predicted"]:
             self._report_change(file, plan.old, "(known once the CA has signed)\n")
+            if file.option == "crl_file" and content.present and not plan.gap["is_unsigned"]:
+                self._warnings.append(
+                    f"{file.path}: check mode cannot tell whether each CA in use will have a CRL, because a declared "
+                    "CA does not exist yet. If that CA has moved to another host, copy its files there first"
+                )
             self._report_problems(plan)
             return
         if plan.old is None and not self._task.check_mode and not any(key.key_id for key in file.keys):

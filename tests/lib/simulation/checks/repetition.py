@@ -42,7 +42,7 @@ def check_prediction(predicted: Transition, real: Transition) -> Iterator[str]:
 
     if not predicted.outcome.succeeded:
         require(not real.outcome.succeeded, "6: --check fails wrongly", predicted.outcome.message)
-    elif not real.outcome.succeeded and _is_predictable(real):
+    elif not real.outcome.succeeded and _is_predictable(predicted, real):
         require(False, "6: --check misses a failure", real.outcome.message)
     if real.outcome.succeeded and real.run.playbook not in _REPORTS:
         detail = f"it reports changed={predicted.outcome.changed}; the run changes {_list_lasting_changes(real)}"
@@ -51,12 +51,14 @@ def check_prediction(predicted: Transition, real: Transition) -> Iterator[str]:
     yield f"6: --check predicts {result}"
 
 
-def _is_predictable(real: Transition) -> bool:
+def _is_predictable(predicted: Transition, real: Transition) -> bool:
     """Return whether check mode could know of a failure: it notifies no service, and sends no CA a request."""
     if real.run.playbook in _NEVER_FAIL_IN_CHECK_MODE:
         return False
     if real.run.playbook == "people" and " cannot sign: " in real.outcome.message:
         return False  # its check mode says that it asks no CA, not even one on the controller
+    if "there is no CRL of" in real.outcome.message and "check mode cannot tell whether" in predicted.outcome.screen:
+        return False
     has_service_failed = "ServiceError" in real.outcome.output
     has_remote_ca_failed = "the CA on " in real.outcome.message or "cannot renew its CRL" in real.outcome.message
     has_ca_refused = "is never certified again" in real.outcome.message
