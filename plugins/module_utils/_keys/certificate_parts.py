@@ -8,6 +8,7 @@ Nothing is verified. No library is used, so the result does not depend on a libr
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
@@ -70,6 +71,7 @@ def read(data: bytes, tolerant: bool) -> Parts:
     return Parts(kind, fields, public_key.whole, extensions, outer.whole)
 
 
+@functools.lru_cache(maxsize=64)  # each plan of a rotation asks again
 def read_key_identifiers(data: bytes) -> tuple[bytes, bytes]:
     """Return a certificate's subject and authority key identifiers, each empty if it is missing or malformed."""
     extensions = read(data, tolerant=True).extensions or {}

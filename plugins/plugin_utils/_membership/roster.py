@@ -203,23 +203,23 @@ def _iter_inventory_agents(recovery_groups: Sequence[Mapping[str, Any]], problem
         for option in group.get("agents") or ():
             name = str(option.get("name"))
             group_name = str(group.get("name"))
-            where = f"recovery_groups: group {group_name!r}, agent {name!r}"
             try:
-                encryption_certificate = _read_certificate(option, "encryption_certificate", where)
-                signing_certificate = _read_certificate(option, "signing_certificate", where)
+                agent = _parse_agent(
+                    name, group_name, str(option.get("encryption_certificate")), str(option.get("signing_certificate"))
+                )
             except OptionError as error:
                 problems.append(f"{error}. This agent is not counted")
                 continue
-            agent = _build_agent(name, group_name, encryption_certificate, signing_certificate)
             yield replace(agent, is_lost=name in lost_names)
 
 
-def _read_certificate(option: Mapping[str, Any], member: str, where: str) -> bytes:
-    """Return the certificate ``member`` from a recovery agent's inventory entry as DER, even if it has expired.
-
-    ``where`` prefixes error messages.
-    """
-    return agent_certificate.read_certificate(str(option.get(member)), f"{where}: {member}", None)
+@functools.lru_cache(maxsize=256)  # each operation of a task builds the roster again
+def _parse_agent(name: str, group_name: str, encryption_pem: str, signing_pem: str) -> Agent:
+    """Return an agent of the inventory, even if a certificate has expired. Raise OptionError if one is unreadable."""
+    where = f"recovery_groups: group {group_name!r}, agent {name!r}"
+    encryption = agent_certificate.read_certificate(encryption_pem, f"{where}: encryption_certificate", None)
+    signing = agent_certificate.read_certificate(signing_pem, f"{where}: signing_certificate", None)
+    return _build_agent(name, group_name, encryption, signing)
 
 
 def _iter_recorded_agents(archived: Iterable[Sequence[Record]]) -> Iterator[Agent]:

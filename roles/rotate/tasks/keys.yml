@@ -4,8 +4,8 @@
 ---
 - name: Take the first step
   ansible.builtin.import_tasks: rotate_step.yml
-  # The vault may know keys that the inventory lacks.
-  when: __keyops_keys != [] or __keyops_disks != [] or query('ansible.builtin.varnames', '^keyops_vault$') | length > 0
+  # The vault may know keys that the inventory lacks. That test comes first, because it evaluates no key.
+  when: query('ansible.builtin.varnames', '^keyops_vault$') | length > 0 or __keyops_keys != [] or __keyops_disks != []
 
 - name: Run the errands until the host is finished
   vars:
