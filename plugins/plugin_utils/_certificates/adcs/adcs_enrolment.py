@@ -32,6 +32,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adc
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import Order
 
+#: CERTSRV_E_UNSUPPORTED_CERT_TYPE, which is the same in every language.
+_UNSUPPORTED_TEMPLATE = "0x80094800"
+
 
 def enrol(settings: AdcsSettings, orders: Sequence[Order]) -> TaskResult:
     """Return a module result with an ``IssuedRow`` for each order. Raise a KeyopsError if the login fails."""
@@ -104,6 +107,8 @@ class _Enrolment:
             return IssuedRow(issued=None, pending=number)
         if disposition.state is State.DENIED:
             reason = f"{disposition.reason} ({self._source})"
+            if _UNSUPPORTED_TEMPLATE in disposition.reason:  # first, because a long reason is cut
+                reason = f"it does not offer this template, so correct issuer.adcs.template. {reason}"
             return IssuedRow(issued=None, is_denied=True, error=reason)
         request = f"request {number}" if number else "the request"
         raise IssuerRefused(f"{request} has failed: {disposition.reason}. Ask the CA's administrator")

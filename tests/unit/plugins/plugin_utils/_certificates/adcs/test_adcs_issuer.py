@@ -104,6 +104,7 @@ def test_an_immediate_denial_names_the_template_and_the_reason(adcs, csr, langua
     adcs.language = language
     row = issue_one(adcs, csr, template="Unknown")
     assert row["is_denied"] and "template Unknown" in row["error"] and "0x80094800" in row["error"]
+    assert "correct issuer.adcs.template" in row["error"]
 
 
 @pytest.mark.parametrize("page", ["certnew.cer", "certnew.p7b"])
