@@ -246,7 +246,9 @@ class RunRevocationTasks(HostErrand[None]):
         return [Answer()]
 
     def describe_failure(self, message: str) -> str:
-        return f"a task of issuer.tasks.revoke failed ({message or 'see its output above'})"
+        # The task's stderr may have secrets, and the report is a file that is passed on.
+        cause = f" ({message})" if message else ""
+        return f"a task of issuer.tasks.revoke failed{cause}; see that task in Ansible's output"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,14 +6,19 @@
 
 import datetime
 import json
+import re
 import shutil
+import subprocess
 from pathlib import Path
 
+import jinja2
 import pytest
+import yaml
 from cryptography import x509
 from faults.outside import key_id
 from issuers.new_fleet import NewFleet
 from issuers.openssl_ca import OpensslCa
+from plays.local_play import CHECKOUT
 from simulation.player.runs import Run
 from simulation.steps import task_issuer
 
@@ -150,6 +155,20 @@ def test_a_failing_task_stops_no_other_certificate_and_is_repeated(site):
     site.succeed(theft)
 
     assert site.ca.list_revocation_calls() == [_read_serial(accepted), _read_serial(refused)]
+
+
+def test_the_manuals_command_can_be_repeated_until_it_writes_the_crl(site):
+    certificate = _read(site.add_key("www"))
+    page = (CHECKOUT / "docs/reference/certificates.md").read_text()
+    (task,) = yaml.safe_load(re.search(r"# revoke.yml\n(.*?)```", page, re.DOTALL)[1])
+    to_revoke = {"serial": f"{_read_serial(certificate):x}", "reason": "keyCompromise"}
+    command = jinja2.Template(task["ansible.builtin.shell"]["cmd"]).render(keyops_to_revoke=to_revoke)
+
+    for _attempt in range(2):
+        subprocess.run(["sh", "-c", command], input=certificate, text=True, cwd=site.ca.directory, check=True)
+        (site.ca.directory / "ca.crl").unlink()
+
+    assert site.is_revoked(certificate)
 
 
 def test_a_missing_file_fails_only_the_revocation(site):
