@@ -88,6 +88,7 @@
       vars:
         __keyops_to_revoke: "{{ __keyops_retirement.to_revoke }}"
         __keyops_to_confirm: "{{ __keyops_retirement.to_confirm }}"
+        __keyops_of_banned_keys: "{{ __keyops_retirement.compromised }}"
         __keyops_revocation_reason: cessationOfOperation
 
     - name: Record the revocations

@@ -12,5 +12,6 @@
   vars:
     __keyops_revocation_vault: "{{ __keyops_officer_vault }}"
     __keyops_revocations: >-
-      {{ __keyops_all_issuers | keyops.lifecycle.revocation_offers(__keyops_to_revoke, __keyops_to_confirm, __keyops_revocation_reason)
+      {{ __keyops_all_issuers
+         | keyops.lifecycle.revocation_offers(__keyops_to_revoke, __keyops_to_confirm, __keyops_revocation_reason, __keyops_of_banned_keys | default([]))
          if __keyops_revokes_now | default(true) | bool and (__keyops_to_revoke + __keyops_to_confirm) | length > 0 else [] }}

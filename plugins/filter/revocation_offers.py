@@ -12,7 +12,7 @@ version_added: 1.1.0
 description:
   - The playbooks C(compromise) and C(retire_host) use this filter. Its result contains the issuers' secrets.
 author: keyops.lifecycle maintainers (@keyops)
-positional: to_revoke, to_confirm, reason
+positional: to_revoke, to_confirm, reason, compromised
 options:
   _input:
     description: The issuers, each like C(keyops_issuer).
@@ -33,6 +33,12 @@ options:
     description: The revocation reason.
     type: str
     required: true
+  compromised:
+    description: The PEM certificates whose reason is C(keyCompromise) instead. They get an offer of their own.
+    type: list
+    elements: str
+    default: []
+    version_added: 1.4.0
 """
 
 EXAMPLES = r"""
@@ -61,15 +67,23 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 
 
 def revocation_offers(
-    issuers: Sequence[object], to_revoke: Sequence[str], to_confirm: Sequence[str], reason: str
+    issuers: Sequence[object],
+    to_revoke: Sequence[str],
+    to_confirm: Sequence[str],
+    reason: str,
+    compromised: Sequence[str] = (),
 ) -> list[dict[str, object]]:
-    """Return the options of the module issuer_revocation for each issuer."""
+    """Return the options of the module issuer_revocation for each issuer and reason."""
     offers: list[dict[str, object]] = []
     for issuer in issuers:
         certificates = list(to_revoke)
         if _may_have_lost_records(issuer):
             certificates.extend(to_confirm)
-        offers.append({"issuer": issuer, "certificates": certificates, "reason": reason})
+        stolen = [certificate for certificate in certificates if certificate in compromised]
+        others = [certificate for certificate in certificates if certificate not in compromised]
+        if stolen:
+            offers.append({"issuer": issuer, "certificates": stolen, "reason": "keyCompromise"})
+        offers.append({"issuer": issuer, "certificates": others, "reason": reason})
     return offers
 
 

@@ -108,6 +108,12 @@ to_revoke:
   returned: success
   type: list
   elements: str
+compromised:
+  description: The PEM certificates of banned keys that end with the host. Their reason is C(keyCompromise).
+  returned: success
+  type: list
+  elements: str
+  version_added: 1.4.0
 serials:
   description: The serial numbers of the unexpired certificates that end with the host.
   returned: success

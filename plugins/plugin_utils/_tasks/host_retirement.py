@@ -24,6 +24,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, HostError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -171,10 +172,18 @@ def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventor
         "results": [item.build_row() for item in plan.keys_to_remove],
         "to_revoke": revoked.to_revoke,
         "to_confirm": revoked.to_confirm,
+        "compromised": _list_compromised(task.vault, certificates),
         "serials": [certificate.description["serial"] for certificate in certificates],
         "left": revoked.list_remaining_steps(),
         "lines": _format_report(task, survey, plan, revoked),
     }
+
+
+def _list_compromised(vault: Vault, certificates: Sequence[Certificate]) -> list[str]:
+    """Return as PEM the certificates whose keys are banned."""
+    banned = standing.find_banned(vault, [certificate.key_id for certificate in certificates])
+    compromised = [certificate for certificate in certificates if certificate.key_id in banned]
+    return [pem.write("CERTIFICATE", certificate.der).decode() for certificate in compromised]
 
 
 def _require_known_hosts(task: ControllerTask[protocol.Options], survey: Survey, states: _States) -> None:
@@ -373,6 +382,7 @@ def _return_to_service(task: ControllerTask[protocol.Options], hosts: Sequence[s
         "results": [],
         "to_revoke": [],
         "to_confirm": [],
+        "compromised": [],
         "serials": [],
         "left": [],
         "lines": [],

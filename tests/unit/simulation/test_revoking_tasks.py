@@ -191,6 +191,20 @@ def test_the_tasks_do_not_run_on_a_host_that_is_gone(site):
     assert site.ca.list_reasons() == ["Cessation Of Operation"]
 
 
+def test_retirement_revokes_only_a_banned_key_as_compromised(site):
+    stolen = site.add_key("www")
+    site.add_key("api")
+    path = Path(site.ca.issuer["tasks"]["revoke"])
+    tasks = path.read_text()
+    path.unlink()
+    assert not site.run(_build_theft(stolen)).succeeded
+    path.write_text(tasks)
+
+    site.succeed(_build_retirement())
+
+    assert sorted(site.ca.list_reasons()) == ["Cessation Of Operation", "Key Compromise"]
+
+
 def test_hosts_that_are_retired_together_revoke_a_shared_certificate_once(site):
     item = site.add_key("www")
     certificate = _read(item)
