@@ -321,6 +321,11 @@ def person_name(name_digest: str, number: int) -> str:
     return f"freezes/name/{name_digest[:32]}{number:012d}"
 
 
+def open_requests(host_digest: str, number: int) -> str:
+    """Return the vault path of a note in the journal of a host's requests that CAs hold."""
+    return f"signing/pending/{host_digest[:32]}{number:012d}"
+
+
 def observed_keys(host_digest: str, number: int) -> str:
     """Return the vault path of a note in the journal of a host's certificates."""
     return f"signing/installed/{host_digest[:32]}{number:012d}"

@@ -16,6 +16,7 @@ import os
 import stat
 from dataclasses import replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import held_requests
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import NewFile
@@ -23,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout im
     Layout,
     check_delivered_path,
     exists_in,
+    list_names,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import (
     RESEND,
@@ -71,6 +73,10 @@ def clear(layout: Layout, token: str) -> bool:
         record = work.read_record()
     if record:
         _remove_staged(layout, record, token)
+    for name in list_names(work.path):
+        if name.endswith(".csr"):
+            certificate = os.path.join(work.path, f"{name.removesuffix('.csr')}.pem")
+            held_requests.remove(layout.state_dir, certificate)
     work.remove()
     return True
 

@@ -23,6 +23,7 @@ _DIRECTORIES = (
     "disks",
     "exports",
     "dropped",
+    "held",
     "leftovers",
     "locks",
     "probes",

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import datetime
 import re
+from collections.abc import Iterable
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import held_requests
@@ -26,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuing import IssuerReply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.open_requests import Finding
 
 #: The user's tasks get a reference back, and may put it in a command or a URL.
 _REFERENCE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/=+@-]{0,199}")
@@ -72,6 +74,26 @@ def settle(plan: CertificatePlan) -> CertificatePlan:
     if reply.error and plan.held and not plan.held["denial"]:
         return replace(plan, reply=replace(reply, error=f"{reply.error.rstrip('.')}. {explain_kept(plan.held)}"))
     return replace(plan, reply=reply)
+
+
+def list_findings(plans: Iterable[CertificatePlan]) -> list[Finding]:
+    """Return what the vault must know of the keys that need a certificate, and have or had a request at a CA."""
+    findings = []
+    for plan in plans:
+        if plan.error or plan.csr is None or not plan.problem:
+            continue
+        if not (plan.held or plan.inspection["held"]["order"]):
+            continue
+        note = plan.held or held_requests.build_empty()
+        finding = Finding(
+            certificate=plan.item["certificate"],
+            key_id=plan.csr.content.key_id,
+            order=_compute_order(plan),
+            reference=note["reference"],
+            is_answered=bool(note["denial"] or plan.new_certificate or plan.refused_certificate),
+        )
+        findings.append(finding)
+    return findings
 
 
 def describe(plan: CertificatePlan) -> HeldRow | None:
@@ -134,7 +156,7 @@ def _hold(plan: CertificatePlan, reference: str, denial: str) -> CertificatePlan
     if plan.held is None and earlier["reference"] and not earlier["denial"]:
         warnings += (
             f"{plan.item['certificate']}: the earlier request {escape_controls(earlier['reference'])} was for another "
-            "CSR or issuer, and is no longer followed. Have the CA deny it",
+            "CSR or issuer, and is no longer followed. Have the CA deny it, or revoke its certificate if it is issued",
         )
     return replace(plan, held=note, warnings=warnings)
 

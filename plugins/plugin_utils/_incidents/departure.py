@@ -56,12 +56,17 @@ _STILL_ON_HOSTS = "May still be on hosts; give each an item with state: absent, 
 
 @dataclass(frozen=True)
 class Outcome:
-    """What one call has done, with the sections of its report. ``manual_steps`` do not fail the run."""
+    """What one call has done, with the sections of its report. ``manual_steps`` do not fail the run.
+
+    ``key_ids`` are the owner's keys, and ``copies`` those that may still be on hosts.
+    """
 
     changed: bool
     sections: list[Section]
     revoked: revocations.RevocationStatus = field(default_factory=revocations.RevocationStatus)
     manual_steps: list[str] = field(default_factory=list)
+    key_ids: Collection[str] = ()
+    copies: Sequence[Copy] = ()
 
 
 @dataclass(frozen=True)
@@ -129,10 +134,11 @@ class Departure:
             (_PASSED_ON, _describe_keys(known, copies, once_owned - selected.key_ids)),
             (_STILL_ON_HOSTS, [copy.describe() for copy in own_copies]),
         ]
-        manual_steps = self._list_manual_steps(own_copies, passed_copies)
+        manual_steps = self._list_manual_steps(passed_copies)
         if spared:
             manual_steps.append(_SPARED_STEP)
-        return Outcome(not has_left or bool(revoked.newly_revoked), sections, revoked, manual_steps)
+        changed = not has_left or bool(revoked.newly_revoked)
+        return Outcome(changed, sections, revoked, manual_steps, selected.key_ids, own_copies)
 
     def cancel(self) -> Outcome:
         """Record that the owner has returned, or raise OptionError if they have never left."""
@@ -234,14 +240,12 @@ class Departure:
                     with_services.add(observed.certificate.key_id)
         return in_use, with_services
 
-    def _list_manual_steps(self, own_copies: Sequence[Copy], passed_copies: Sequence[Copy]) -> list[str]:
-        """Return what the operator must do about the keys which outlast the departure on hosts."""
+    def _list_manual_steps(self, passed_copies: Sequence[Copy]) -> list[str]:
+        """Return what the operator must do about the keys that have passed to another owner."""
         steps = []
         for copy in filter(_is_in_use, passed_copies):
             command = format_command(self.inventory, "rotate", f"keyops_rotate_key_ids={copy.key_id}")
             steps.append(f"Replace {copy.host}:{copy.location}, unless its new owner is the same person: {command}")
-        if own_copies:
-            steps.append("Remove the keys that may still be on hosts, as described above.")
         return steps
 
     def _list_sections(

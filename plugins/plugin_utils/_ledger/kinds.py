@@ -509,6 +509,15 @@ KINDS = (
         Merge.JOURNAL,
     ),
     Kind(
+        "open_requests",
+        "list of requests that CAs hold",
+        "signing/pending/<id32><n12>",
+        "keyops-journal",
+        _OBSERVERS,
+        Damage.EMPTIES,
+        Merge.JOURNAL,
+    ),
+    Kind(
         "observed_ca",
         "dates of a CA",
         "signing/ca/<id32><n12>",

@@ -89,6 +89,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     ca_chains,
     issuer_notes,
     key_notes,
+    open_requests,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import shared_certificates
@@ -200,6 +201,7 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
     if not host.check_mode:
         has_new_refusal = any(plan.refusal and not plan.refusal_note for plan in plans)
         _record_issued_certificates(host, plans)  # first, because the vault must know all that were issued
+        warnings += open_requests.record(host.vault, host.name, held_orders.list_findings(plans))
         plans = revoked_issuers.refuse(host.vault, host.name, plans)
         plans = _share_certificates(host, plans)
         plans = _write_certificates(job, plans, warnings)

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, unwanted_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
@@ -24,6 +24,7 @@ _MAX_NAMED_DIRECTORIES = 3
 
 def remove(run: PeopleRun) -> None:
     """Delete withdrawn files and pages, undelivered keys, and the working directories that are no longer needed."""
+    _warn_of_unwanted_requests(run)
     ended = [(person, delivery) for person, delivery in run.list_deliveries() if not delivery.is_in_progress]
     _withdraw_files(
         run, [(person, delivery) for person, delivery in ended if delivery.is_withdrawn and delivery.waiting]
@@ -39,6 +40,20 @@ def remove(run: PeopleRun) -> None:
     for token, error in run.change_station(protocol.ChangeRequest(clear=list(owners))).items():
         run.record_problem(owners.get(token, token), error)
     _warn_of_unknown_work(run)
+
+
+def _warn_of_unwanted_requests(run: PeopleRun) -> None:
+    """Name the requests that CAs hold for the deliveries that this run withdraws, or whose keys it deletes."""
+    prefix = "(check mode) " if run.host.check_mode else ""
+    for planned in run.plan.people.values():
+        continued = {delivery.token for delivery in planned.after.deliveries if delivery.is_in_progress}
+        for delivery in planned.before.deliveries:
+            if delivery.has_file or delivery.token in continued:
+                continue
+            if delivery.is_in_progress or run.observed.get_work(delivery) is not None:
+                requests = unwanted_requests.find_of_delivery(run.host.vault, delivery)
+                for step in unwanted_requests.list_steps(requests):
+                    run.warnings.append(f"{prefix}{planned.after.id}: the delivery is withdrawn. {step}")
 
 
 def _withdraw_files(run: PeopleRun, withdrawn: Sequence[tuple[Person, Delivery]]) -> None:

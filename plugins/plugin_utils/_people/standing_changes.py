@@ -98,6 +98,12 @@ def _record_departure(run: PeopleRun, person: Person, known: KnownKeys) -> None:
         return
 
     run.warnings += [f"{person.id} has left: {step}" for step in outcome.manual_steps]
+    work_directory = run.observed.station["work_directory"]
+    for copy in outcome.copies:
+        is_removed_by_run = copy.host == run.host.name and copy.location.startswith(f"{work_directory}/")
+        if not is_removed_by_run:
+            remedy = "Give it an item with state: absent, and run provision"
+            run.warnings.append(f"{person.id} has left, but {copy.describe()} may still exist. {remedy}")
     parts = (
         certificate_reading.parse("".join(outcome.revoked.to_revoke).encode(), "") if outcome.revoked.to_revoke else ()
     )

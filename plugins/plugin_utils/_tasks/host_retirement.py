@@ -55,6 +55,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     key_movements,
     proven_keys,
     standing,
+    unwanted_requests,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
@@ -89,6 +90,7 @@ class _Plan:
         missing: The declared locations at which the search has found no key.
         ca_keys: A line for each CA's key that stays.
         people: A line for each delivery that a station leaves behind, and what to do.
+        requests: What to do about each request that a CA holds.
         staying, omissions: The other keys on the host, and what its search has skipped.
     """
 
@@ -104,6 +106,7 @@ class _Plan:
     missing: list[str] = field(default_factory=list)
     ca_keys: list[str] = field(default_factory=list)
     people: list[str] = field(default_factory=list)
+    requests: list[str] = field(default_factory=list)
     staying: list[str] = field(default_factory=list)
     omissions: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
@@ -225,6 +228,7 @@ def _plan_hosts(
         plan.warnings += host_keys.warn_if_no_keys_known(task.vault, host, {*ending, *keys.outliving})
     if retiring_stations.may_have_people(hosts, survey, plan.locations, plan.outliving):
         plan.people = retiring_stations.describe_deliveries(task.vault, hosts)
+    plan.requests = unwanted_requests.list_steps(unwanted_requests.find_of_hosts(task.vault, hosts))
     key_notes.add_certificates(task.vault, host_keys.list_certificates(search, plan.ending))
     return plan
 
@@ -347,6 +351,7 @@ def _format_report(
         ("LUKS volumes, whose keyslots are left alone", plan.volumes),
         *revoked.list_sections(task.check_mode, updates_members=False),
         ("Not revoked", _list_certificates_left_valid(task.vault, survey, outliving)),
+        ("Requests that a CA still holds", plan.requests),
         ("NOT recoverable", plan.unrecoverable),
         ("Not searched", plan.omissions),
         ("WARNING", plan.warnings),

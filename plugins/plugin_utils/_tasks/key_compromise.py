@@ -56,6 +56,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     proven_keys,
     signing_register,
     standing,
+    unwanted_requests,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     bans,
@@ -194,6 +195,11 @@ def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Se
     departure = Departure(task.vault, task.log, name, task.params, task.check_mode, task.inventory, address)
     outcome = departure.cancel() if task.params["returned"] else departure.record(owned, task.hosts)
     remaining_steps = outcome.revoked.list_remaining_steps() + lost_records.list_remaining_steps()
+    manual_steps = list(outcome.manual_steps)
+    if outcome.copies:
+        manual_steps.append("Remove the keys that may still be on hosts, as described above.")
+    requests = unwanted_requests.find_of_keys(task.vault, task.hosts, outcome.key_ids)
+    manual_steps += unwanted_requests.list_steps(requests)
     return {
         "changed": outcome.changed,
         "key_ids": [],
@@ -206,7 +212,7 @@ def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Se
         "to_confirm": outcome.revoked.to_confirm,
         "revocation_reason": "cessationOfOperation",
         "left": remaining_steps,
-        "lines": _finish_report(task, outcome.sections, [*remaining_steps, *outcome.manual_steps, *resolved.warnings]),
+        "lines": _finish_report(task, outcome.sections, [*remaining_steps, *manual_steps, *resolved.warnings]),
     }
 
 
@@ -531,7 +537,8 @@ def _write_report(
     failure_by_host = _read_failures(task, copies)
     replaced = []
     unconfirmed = []
-    for rotation in KeyEvidence(task.vault, key_ids).replacements:
+    rotations = KeyEvidence(task.vault, key_ids).replacements
+    for rotation in rotations:
         description = f"{rotation.host}:{rotation.location} (key {rotation.key_id[:16]})"
         on_host = copies.get(rotation.host, stolen_copies.HostCopies())
         if on_host.uses_at(rotation.location, rotation.key_id):
@@ -577,9 +584,21 @@ def _write_report(
         ca_key_ids, known_keys.find_recertified(task.vault, ca_key_ids)
     )
     manual_steps += compromise_report.list_steps_for_trust(revoked)
+    manual_steps += _list_steps_for_requests(task, key_ids, {rotation.host for rotation in rotations}, copies)
     if unchecked and not remaining_steps:
         manual_steps.append(compromise_report.CHECK_BY_HAND)
     return _finish_report(task, sections, remaining_steps + manual_steps)
+
+
+def _list_steps_for_requests(
+    task: ControllerTask[protocol.Options], key_ids: set[str], rotated_hosts: set[str], copies: FleetCopies
+) -> list[str]:
+    """Return a step for each request that a CA holds for a stolen key, or for a successor that was abandoned."""
+    affected = rotated_hosts | {key.host for key in stolen_copies.list_in_use(copies)}
+    if task.params["host"]:
+        affected.add(task.params["host"])
+    requests = unwanted_requests.find_after_theft(task.vault, task.hosts, key_ids, affected)
+    return unwanted_requests.list_steps(requests)
 
 
 def _finish_report(

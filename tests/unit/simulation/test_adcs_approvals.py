@@ -4,6 +4,8 @@
 
 """People and a TLS key against the stand-in for AD CS, with a template that needs approval."""
 
+import datetime
+import re
 from pathlib import Path
 
 import pytest
@@ -42,6 +44,10 @@ def _play(world, playbook, check_mode=False, **variables):
 
 def _list_numbers(adcs, employee):
     return [request.number for request in adcs.requests if employee.names[0] in request.subject]
+
+
+def _list_unwanted(outcome):
+    return sorted({int(number) for number in re.findall(r"Have the CA deny request (\d+) ", outcome.screen)})
 
 
 def test_only_the_person_whose_requests_are_all_approved_gets_a_file(world, adcs):
@@ -99,3 +105,31 @@ def test_a_service_keeps_its_key_until_the_successor_is_approved(world, adcs):
 
     assert served.read_text().startswith(adcs.requests[1].certificate)
     assert len(adcs.requests) == 2
+
+
+def test_a_departure_and_a_new_name_name_the_requests_that_they_give_up(world, adcs):
+    staff = world.add_staff()
+    leaver, renamed, _other = (staff.hire() for _number in range(3))
+    _play(world, "people")
+    unwanted = _list_numbers(adcs, leaver) + _list_numbers(adcs, renamed)
+    adcs.approve(unwanted[0])
+    leaver.left = datetime.date(2020, 1, 1)
+    renamed.names.append("Another Name")
+
+    outcome = _play(world, "people")
+
+    assert outcome.succeeded, outcome.message
+    assert _list_unwanted(outcome) == sorted(unwanted)
+    assert "as described above" not in outcome.screen and "may still exist" not in outcome.screen
+    assert len(list(staff.station.disk.glob("state/held/*"))) == 4
+    assert not _list_unwanted(_play(world, "people"))
+
+
+def test_a_departure_through_compromise_names_the_persons_requests(world, adcs):
+    staff = world.add_staff()
+    leaver, _other = (staff.hire() for _number in range(2))
+    _play(world, "people")
+
+    outcome = _play(world, "compromise", keyops_departed_owner=leaver.id, keyops_reason="a test")
+
+    assert _list_unwanted(outcome) == _list_numbers(adcs, leaver)

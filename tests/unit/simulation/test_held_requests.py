@@ -7,6 +7,7 @@
 import datetime
 import re
 import shutil
+import time
 from pathlib import Path
 from unittest import mock
 
@@ -17,6 +18,7 @@ from key_files.post_quantum_files import compute_key_id
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans
 
 pytestmark = pytest.mark.system
 
@@ -32,7 +34,8 @@ class Site(NewFleet):
 
     def run(self, playbook, check_mode=False, **variables):
         vault = {"path": f"{self.directory}/vault/vault.db"}
-        return self.play(Run(playbook, variables, check_mode=check_mode), keyops_vault=vault)
+        search = {"keyops_audit_paths": [str(self.directory / "web1")], "keyops_audit_crypttab": ""}
+        return self.play(Run(playbook, variables, check_mode=check_mode), keyops_vault=vault, **search)
 
     def succeed(self, playbook, check_mode=False, **variables):
         outcome = self.run(playbook, check_mode, **variables)
@@ -44,6 +47,11 @@ class Site(NewFleet):
         self.ca.approve("1")
         self.succeed("provision")
 
+    def start_rotation(self):
+        """Leave request 2 at the CA, for the key's successor."""
+        self.certify()
+        self.succeed("rotate", keyops_rotate_key_ids=[self.read_key_id()])
+
     def read_key_id(self):
         return compute_key_id(Path(self.www["key"]).read_bytes())
 
@@ -51,6 +59,18 @@ class Site(NewFleet):
 @pytest.fixture(name="site")
 def _site(tmp_path):
     return Site(tmp_path)
+
+
+@pytest.fixture(name="pause_after_ban")
+def _pause_after_ban(monkeypatch):
+    """Let the ban's second pass, because a successor of that second counts as stolen too."""
+    add = bans.add
+
+    def add_and_pause(*arguments):
+        add(*arguments)
+        time.sleep(1.1)
+
+    monkeypatch.setattr(bans, "add", add_and_pause)
 
 
 def _after(days):
@@ -61,6 +81,10 @@ def _after(days):
 def _unwrap(screen):
     """Join the lines of the status, whose breaks depend on the length of the test's directory."""
     return re.sub(r'", " +', " ", screen)
+
+
+def _list_unwanted(screen):
+    return re.findall(r"Have the CA deny request (\d+) ", screen)
 
 
 def _follow_remedy(outcome):
@@ -179,6 +203,7 @@ def test_a_rotation_keeps_the_old_certificate_until_the_approval(site, reuse_key
     assert (site.read_key_id() == old_key_id) == reuse_key
 
 
+@pytest.mark.usefixtures("pause_after_ban")
 def test_waiting_fails_compromise(site):
     site.certify()
     stolen = site.read_key_id()
@@ -191,3 +216,35 @@ def test_waiting_fails_compromise(site):
     site.run("compromise", **variables)
     assert site.read_key_id() != stolen
     assert site.ca.list_submitted() == ["1", "2"]
+
+
+@pytest.mark.usefixtures("pause_after_ban")
+def test_compromise_of_a_key_names_the_request_of_the_successor_that_it_abandons(site):
+    site.start_rotation()
+    variables = {"keyops_compromised_keys": [site.read_key_id()], "keyops_reason": "a test"}
+
+    waiting = site.run("compromise", **variables)
+    site.ca.approve("3")
+    replaced = site.run("compromise", **variables)
+
+    for outcome in (waiting, replaced):
+        assert _list_unwanted(outcome.screen.partition("Left to do")[2]) == ["2"]
+
+
+def test_retirement_names_an_uncollected_request_and_removes_the_state_directory(site):
+    site.succeed("provision")
+    site.ca.approve("1")
+
+    outcome = site.succeed("retire_host", keyops_host="web1", keyops_reason="a test")
+
+    assert _list_unwanted(outcome.screen) == ["1"]
+    assert not (site.directory / "web1/state").exists()
+    assert "request 1 of" not in _unwrap(site.succeed("status").screen)
+
+
+def test_the_request_of_a_compromised_hosts_successor_is_to_be_denied(site):
+    site.start_rotation()
+
+    outcome = site.run("compromise", keyops_compromised_host="web1", keyops_reason="a test")
+
+    assert _list_unwanted(outcome.screen.partition("Left to do")[2]) == ["2"]
