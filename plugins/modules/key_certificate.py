@@ -117,8 +117,8 @@ results:
     held:
       description: >-
         V(null), unless the CA holds the request for approval or has denied it. It then has C(state) (V(pending) or
-        V(denied)), the CA's C(reference), C(since) when, and whether it is C(urgent), because the key has no
-        certificate or one that is overdue. A pending request does not fail this module.
+        V(denied)), the CA's C(reference), C(since) when, the CSR's C(key_id), and whether it is C(urgent), because the
+        key has no certificate or one that is overdue. A pending request does not fail this module.
       type: dict
       returned: always
       version_added: 1.4.0

@@ -168,7 +168,7 @@ class HeldRequestRow(TypedDict):
     subject: str
     reference: str
     since: str
-    #: ``pending`` or ``denied``.
+    #: ``pending``, ``denied`` or ``unwanted``.
     state: str
 
 

@@ -238,6 +238,8 @@ class HeldRow(TypedDict):
     state: str
     reference: str
     since: str
+    #: The ID of the key in the CSR.
+    key_id: str
     #: Whether the key has no certificate, or one that is overdue.
     urgent: bool
 

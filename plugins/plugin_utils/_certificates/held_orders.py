@@ -99,10 +99,16 @@ def list_findings(plans: Iterable[CertificatePlan]) -> list[Finding]:
 def describe(plan: CertificatePlan) -> HeldRow | None:
     """Return the member ``held`` of a key's row."""
     note = plan.held
-    if note is None or plan.new_certificate or plan.refusal:
+    if note is None or plan.csr is None or plan.new_certificate or plan.refusal:
         return None
     state = DENIED if note["denial"] else PENDING
-    return HeldRow(state=state, reference=note["reference"], since=note["since"], urgent=_is_urgent(plan))
+    return HeldRow(
+        state=state,
+        reference=note["reference"],
+        since=note["since"],
+        key_id=plan.csr.content.key_id,
+        urgent=_is_urgent(plan),
+    )
 
 
 def is_pending(held: HeldRow | None) -> bool:

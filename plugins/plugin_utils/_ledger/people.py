@@ -52,15 +52,17 @@ def read(vault: Vault, further_ids: Iterable[str] = ()) -> People:
     """
     by_id, damaged = person_notes.read_all(vault)
     keys: list[DeliveredKey] = []
+    held_key_ids: list[str] = []
     for person in by_id.values():
         for delivery in person.deliveries:
             keys += delivery.keys
+            held_key_ids += [request.key_id for request in delivery.held]
 
     revoked = certificate_standing.find_revoked(vault, [key for key in keys if key.digest])
     return People(
         by_id,
         departed=standing.find_departed_owners(vault, {*by_id, *further_ids}),
-        banned=standing.find_banned(vault, [key.key_id for key in keys]),
+        banned=standing.find_banned(vault, [key.key_id for key in keys] + held_key_ids),
         revoked=frozenset(key.key_id for key in revoked),
         damaged=damaged,
     )

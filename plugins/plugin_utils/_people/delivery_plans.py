@@ -76,7 +76,9 @@ def withdraw_invalid(person: Person, observed: Observed) -> Person:
     invalid = []
     for delivery in person.deliveries:
         key_ids = {key.key_id for key in delivery.keys if not key.was_banned}
-        if delivery.has_file and not key_ids.isdisjoint(observed.people.banned):
+        if not delivery.has_file:
+            key_ids = {request.key_id for request in delivery.held}
+        if not key_ids.isdisjoint(observed.people.banned):
             invalid.append(delivery)
     return withdraw(person, invalid)
 

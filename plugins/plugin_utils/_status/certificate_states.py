@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     known_cas,
     member_crls,
+    standing,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     ca_copies,
@@ -45,6 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.o
     ObservedKey,
     ObservedKeys,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.observed_standing import WITHDRAWN, NotedStates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_sightings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -79,7 +81,7 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
     in_use = []
     former_ca = []
     outdated_crls = []
-    held = []
+    requests = {}
     unrecorded = []
     for host, keys in sorted(keys_by_host.items()):
         if not keys and host != "localhost" and host not in noted.out_of_service:
@@ -96,12 +98,26 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
                 former_ca.append(rows[-1])
             if state != WITHDRAWN and crls.is_lacking(observed, now):
                 outdated_crls.append(rows[-1])
-            if state != WITHDRAWN and observed.held:
-                held.append(observed.held.describe(host, key))
+            if observed.held and (state != WITHDRAWN or host in noted.out_of_service):
+                requests[host, key] = observed.held
 
     rows.sort(key=lambda row: row["expires"] or "")
+    held = _describe_requests(vault, requests)
     summary = _summarize(rows, _describe_cas(vault, in_use, now), unrecorded, former_ca, outdated_crls, held)
     return CertificateReport(rows, summary)
+
+
+def _describe_requests(vault: Vault, requests: Mapping[tuple[str, str], HeldRequest]) -> list[HeldRequestRow]:
+    """Describe held requests, given by host and key. Those of a retired host were in the report of its retirement."""
+    if not requests:
+        return []
+    states = standing.read_hosts(vault, {host for host, _key in requests})
+    banned = standing.find_banned(vault, [request.key_id for request in requests.values()])
+    rows = []
+    for (host, key), request in requests.items():
+        if not states[host].is_retired:
+            rows += request.describe(host, key, is_stolen=request.key_id in banned or states[host].is_compromised)
+    return rows
 
 
 def read_cas(vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> list[CaRow]:

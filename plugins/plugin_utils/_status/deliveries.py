@@ -122,7 +122,8 @@ def _list_held_requests(known: People) -> Iterator[HeldRequestRow]:
     for person in sorted(known.by_id.values(), key=lambda person: person.id):
         for delivery in person.deliveries:
             if delivery.is_in_progress and not has_left(person, known):
-                yield from (request.describe(delivery.station, person.id) for request in delivery.held)
+                for request in delivery.held:
+                    yield from request.describe(delivery.station, person.id, is_stolen=request.key_id in known.banned)
 
 
 @dataclass(frozen=True)

@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import UNWANTED
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     certificate_states,
     explanations,
@@ -169,6 +170,8 @@ def _recommend_for_held_requests(status: Status) -> Iterator[_Step]:
     """Yield the approvals that CAs owe. The playbook people has its own step for every unfinished delivery."""
     of_hosts = status["certificates"]["held_requests"]
     states = {row["state"] for row in [*of_hosts, *status["delivered"]["held_requests"]]}
+    if UNWANTED in states:
+        yield _Step("Have the CA deny the requests of compromised keys, or revoke their certificates if issued.")
     if PENDING in states:
         yield _Step("Have the pending requests approved at the CA. Then repeat the playbook that has submitted them.")
     if DENIED in states:

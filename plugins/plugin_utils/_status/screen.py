@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     VolumeSummary,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import UNWANTED
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     certificate_states,
     unlisted_hosts,
@@ -183,11 +184,18 @@ def list_held_requests(status: Status) -> list[HeldRequestRow]:
 
 
 def _describe_held_requests(status: Status) -> _RawSections:
-    lines: dict[str, list[str]] = {PENDING: [], DENIED: []}
+    lines: dict[str, list[str]] = {PENDING: [], DENIED: [], UNWANTED: []}
+    delivered = status.get("delivered")
+    of_people = delivered.get("held_requests", []) if delivered else []
     for row in list_held_requests(status):
         request = f"request {row['reference']}" if row["reference"] else "a request"
-        lines[row["state"]].append(f"{row['host']}:{row['subject']}: {request} of {row['since'][:10]}")
-    return {"Pending at CA": _truncate(lines[PENDING]), "DENIED by CA": _truncate(lines[DENIED])}
+        subject = f"person {row['subject']} on {row['host']}" if row in of_people else f"{row['host']}:{row['subject']}"
+        lines[row["state"]].append(f"{subject}: {request} of {row['since'][:10]}")
+    return {
+        "TO DENY at CA": _truncate(lines[UNWANTED]),
+        "Pending at CA": _truncate(lines[PENDING]),
+        "DENIED by CA": _truncate(lines[DENIED]),
+    }
 
 
 def _describe_deliveries(summary: DeliveredSummary | None) -> _RawSections:
@@ -199,7 +207,7 @@ def _describe_deliveries(summary: DeliveredSummary | None) -> _RawSections:
     totals = f"certificates: {', '.join(parts)}" if parts else None
     to_replace = [_format_delivered(row) for row in summary["to_replace"]]
     return {
-        "People": [f"{summary['people']} current, {summary['left']} left" if has_people else None],
+        "People": [f"{summary['people']} on staff, {summary['left']} left" if has_people else None],
         "Delivered": [totals, *(f"next to expire: {_format_delivered(row)}" for row in summary["next_to_expire"])],
         "NEW KEYS NEEDED": to_replace + _format_omitted_count(range(summary["to_replace_count"]), len(to_replace)),
     }

@@ -72,7 +72,8 @@ def test_only_the_person_whose_requests_are_all_approved_gets_a_file(world, adcs
     assert len({request.csr for request in adcs.requests}) == len(adcs.requests) == 6
     assert [path.name.partition("_")[0] for path in staff.list_waiting("files")] == [approved.id]
     status = _play(world, "status").screen
-    assert f"DENIED by CA     station:{denied.id}" in status and f"station:{pending.id}" in status
+    assert f"DENIED by CA     person {denied.id} on station" in status and f"person {pending.id} on station" in status
+    assert "3 on staff, 0 left" in status
 
     (remedy,) = [remedy for remedy in outcome.remedies if remedy["action"] == "remove_file"]
     Path(remedy["path"]).unlink()
@@ -133,3 +134,19 @@ def test_a_departure_through_compromise_names_the_persons_requests(world, adcs):
     outcome = _play(world, "compromise", keyops_departed_owner=leaver.id, keyops_reason="a test")
 
     assert _list_unwanted(outcome) == _list_numbers(adcs, leaver)
+
+
+def test_the_requests_of_a_compromised_station_are_to_be_denied(world, adcs):
+    world.add_staff().hire()
+    _play(world, "people")
+    variables = {"keyops_compromised_host": "station", "keyops_reason": "a test"}
+
+    assert _list_unwanted(_play(world, "compromise", **variables)) == [1, 2]
+    status = _play(world, "status").screen
+    assert "TO DENY at CA" in status and "Have the pending requests" not in status
+
+    _play(world, "compromise", keyops_rebuilt=True, **variables)
+    outcome = _play(world, "people")
+    assert outcome.succeeded, outcome.message
+    assert "(request 3 and 4)" in outcome.screen
+    assert "TO DENY at CA" not in _play(world, "status").screen

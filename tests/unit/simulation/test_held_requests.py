@@ -248,3 +248,6 @@ def test_the_request_of_a_compromised_hosts_successor_is_to_be_denied(site):
     outcome = site.run("compromise", keyops_compromised_host="web1", keyops_reason="a test")
 
     assert _list_unwanted(outcome.screen.partition("Left to do")[2]) == ["2"]
+    status = _unwrap(site.run("status").screen)
+    assert re.search(r"TO DENY at CA:? +web1:\S+www.key: request 2 ", status)
+    assert "Have the CA deny" in status and "requests approved" not in status

@@ -309,6 +309,7 @@ def _parse_key(stored: Mapping[str, Any]) -> ObservedKey:
 def _parse_held(stored: Any) -> HeldRequest:
     canonical.check_fields(stored, get_type_hints(HeldRequest), "a held request")
     times.parse(stored["since"])
+    check_digest(stored["key_id"])
     return HeldRequest(**stored)
 
 
