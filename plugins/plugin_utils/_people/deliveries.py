@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
@@ -67,7 +68,8 @@ def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
     for person, delivery in unfinished:
         has_new_keys = not (delivery.is_history or delivery.held) and _is_served(run, person)
         if any(request.is_denied for request in delivery.held):
-            run.warnings.append(f"{person.id}: the CA has denied a request; run this without --check for the reason")
+            message = "the last run found a request denied by the CA; run this without --check for its present state"
+            run.record_problem(person.id, {"class": IssuerRefused.__name__, "message": message})
         if has_new_keys or delivery.stage is Stage.WRITTEN:
             run.changed = True
             run.record_event(summary.describe_delivery(delivery), [person.id])

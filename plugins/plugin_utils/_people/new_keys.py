@@ -137,7 +137,7 @@ def provision(
             csrs.people.add(job.person.id)
         else:
             complete.append(replace(job, delivery=replace(job.delivery, held=())))
-        if held and not outcome.fatal:
+        if (held or _is_certified(job, outcome)) and not outcome.fatal:
             noted.append(run.people[job.person.normalized_id].with_delivery(replace(job.delivery, held=held)))
     run.save(noted)
 
@@ -177,6 +177,12 @@ def _list_held(job: Job, outcome: PassOutcome) -> tuple[HeldRequest, ...]:
     """Return the requests for a delivery's keys that the CA holds for approval, or has denied."""
     keys = {item["key"] for item in job.items.values()}
     return tuple(HeldRequest.of(row["held"]) for row in outcome.certificate_rows if row["held"] and row["key"] in keys)
+
+
+def _is_certified(job: Job, outcome: PassOutcome) -> bool:
+    """Return whether all keys of a delivery have their certificates."""
+    installed = outcome.certified.installed if outcome.certified else {}
+    return all(item["key"] in installed for item in job.items.values())
 
 
 def _find_error(

@@ -107,9 +107,9 @@ def format_lines(run: PeopleRun) -> list[str]:
 def _list_pending(run: PeopleRun) -> list[str]:
     """Return each person whose file waits for the CA's approval, with the references of the requests."""
     described = []
-    for person, delivery in run.list_unfinished():
+    for person, delivery in run.list_deliveries():
         references = [request.reference for request in delivery.held if not request.is_denied]
-        if references:
+        if references and delivery.is_in_progress:
             described.append(f"{person.id} (request {' and '.join(references)})")
     return described
 

@@ -67,7 +67,9 @@ def test_only_the_person_whose_requests_are_all_approved_gets_a_file(world, adcs
         outcome = _play(world, "people")
         assert not outcome.succeeded
         assert outcome.message.startswith(denied.id) and "Not an employee" in outcome.message
-        assert f"approval (1): {pending.id} (request {_list_numbers(adcs, pending)[1]})" in outcome.screen
+        assert f"approval (2): {denied.id} (request {_list_numbers(adcs, denied)[1]})" in outcome.screen
+        assert f"{pending.id} (request {_list_numbers(adcs, pending)[1]})" in outcome.screen
+    assert "1 with a problem" in _play(world, "people", check_mode=True).screen
 
     assert len({request.csr for request in adcs.requests}) == len(adcs.requests) == 6
     assert [path.name.partition("_")[0] for path in staff.list_waiting("files")] == [approved.id]
