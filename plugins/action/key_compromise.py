@@ -62,7 +62,7 @@ class ActionModule(LifecycleAction):
             if host in given or (host != "localhost" and "keyops_keys" in variables):
                 fleet.append(host)
             if isinstance(variables.get(name), Mapping):
-                found[host] = {**variables[name], "failure": failed_replacements.read(variables)}
+                found[host] = {**variables[name], **failed_replacements.describe(variables)}
         params = task.params.copy()
         params["fleet"] = fleet
         params["found"] = found

@@ -59,7 +59,7 @@ def found_copies(hosts: Iterable[str], hostvars: Mapping[str, Any], key_ids: Col
             continue
         found[host] = {
             "msg": search.get("msg", ""),
-            "failure": failed_replacements.read(variables),
+            **failed_replacements.describe(variables),
             "searched": search.get("searched", False),
             "not_looked_at": search.get("not_looked_at", []),
             "results": _select(search.get("results", []), [*key_ids, None]),

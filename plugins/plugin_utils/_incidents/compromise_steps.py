@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_post_quantum
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
@@ -42,12 +42,15 @@ def list_for_key_ids(unknown: Collection[str], undecided: Sequence[str]) -> Iter
         yield explain_undecided(undecided)
 
 
-def list_for_hosts(fleet: FleetCopies, left_out: Collection[str], only_copies: Collection[str]) -> Iterator[str]:
+def list_for_hosts(
+    fleet: FleetCopies, left_out: Collection[str], only_copies: Collection[str], waiting: Collection[str] = ()
+) -> Iterator[str]:
     """Yield the steps for the hosts that were left out or not reached, or that still have a stolen key.
 
     Args:
         left_out: The hosts that the run did not try to search.
         only_copies: The stolen keys that may be needed to decrypt data, and that the agents cannot recover.
+        waiting: The hosts whose rotation only waits for a CA's approval.
     """
     if left_out:
         listed = join_first(sorted(left_out), _MAX_NAMED_HOSTS)
@@ -61,7 +64,7 @@ def list_for_hosts(fleet: FleetCopies, left_out: Collection[str], only_copies: C
             offer(text, "reach_host", host=name)
         yield text
 
-    in_use = stolen_copies.list_in_use(fleet)
+    in_use = [key for key in stolen_copies.list_in_use(fleet) if key.host not in waiting]
     if in_use:
         yield offer(f"Fix what prevented the rotation of {_join(in_use)}, and run this again.", "repeat")
 
@@ -77,6 +80,14 @@ def list_for_hosts(fleet: FleetCopies, left_out: Collection[str], only_copies: C
             f"Keep {_join(needed)} for now: it may have encrypted data, and today's agents cannot recover it, so "
             f"this may be the only usable copy. {decrypt}, or {archive}. Then {removal}, and run this again."
         )
+
+
+def list_for_approvals(awaited: Mapping[str, Mapping[str, str]]) -> Iterator[str]:
+    """Yield a step for each replacement that waits for a CA. ``awaited`` has the references by host and key."""
+    for host, references in awaited.items():
+        for key, reference in references.items():
+            text = f"Have the CA approve request {reference} for the replacement of {host}:{key}, and run this again."
+            yield offer(text, "repeat")
 
 
 def list_for_failures(hosts: Collection[str]) -> Iterator[str]:

@@ -12,6 +12,20 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
 
 
+def describe(variables: Mapping[str, Any]) -> dict[str, object]:
+    """Return the members that are passed to key_compromise together with a host's search.
+
+    ``awaited_requests`` has the CA's reference by key, if all keys that have failed only wait for an approval.
+    """
+    members = {"failure": read(variables)}
+    rotation = variables.get("keyops_rotation") or {}
+    outcomes = rotation.get("outcomes") or {}
+    references = {key: outcome.get("awaited_request") for key, outcome in outcomes.items() if outcome["error"]}
+    if references and all(references.values()):
+        members["awaited_requests"] = references
+    return members
+
+
 def read(variables: Mapping[str, Any]) -> object:
     """Return why a host's keys were not replaced, or an empty string. Ansible does not rescue an unreachable host."""
     rotation = variables.get("keyops_rotation") or {}

@@ -20,6 +20,7 @@ def stop_if_pending(state: RotationState, key: PlannedKey) -> bool:
         return False
     cause = _find_urgency(state, key)
     if cause:
+        progress.awaited_request = held["reference"]
         state.progress.fail(key.key, held_orders.explain_urgency(held, cause))
     else:
         progress.outcome = "waiting"

@@ -77,6 +77,7 @@ class KeyProgress:
         asked: The fingerprint of the key's files when tasks were asked for its certificate.
         refusal: Why those tasks have failed, if they have.
         held: The request for its next certificate, if the CA holds it for approval or has denied it.
+        awaited_request: The reference of that request, if the key has failed only because it cannot wait for it.
         is_confirmed: Its services have been observed with the key in use.
         is_served: The role services has been asked to bring the key's present files into service.
         is_shown: Its plan has been printed.
@@ -93,6 +94,7 @@ class KeyProgress:
     asked: str | None = None
     refusal: str | None = None
     held: HeldRow | None = None
+    awaited_request: str = ""
     is_confirmed: bool = False
     is_served: bool = False
     is_shown: bool = False

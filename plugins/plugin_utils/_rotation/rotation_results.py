@@ -165,6 +165,8 @@ def build_result(state: RotationState) -> TaskResult:
             outcomes[key] = {"outcome": outcome, "key_id": key_progress.key_id, "error": key_progress.error}
         if outcome and key_progress.held:
             outcomes[key]["held"] = key_progress.held
+        if key_progress.awaited_request:
+            outcomes[key]["awaited_request"] = key_progress.awaited_request
         if key_progress.awaited:
             outcomes[key]["waits_for"] = key_progress.awaited
     rotated = [key for key, key_progress in progress.keys.items() if key_progress.outcome == "rotated"]

@@ -186,6 +186,18 @@ def _read_failures(task: ControllerTask[protocol.Options], hosts: Iterable[str])
     return failures
 
 
+def _read_awaited_requests(task: ControllerTask[protocol.Options], hosts: Iterable[str]) -> dict[str, dict[str, str]]:
+    """Return, by host and key, the requests of the hosts whose rotation only waits for a CA's approval."""
+    found = task.params["found"] or {}
+    awaited = {}
+    for host in hosts:
+        result = found.get(host)
+        references = result.get("awaited_requests") if isinstance(result, Mapping) else None
+        if references and isinstance(references, Mapping):
+            awaited[host] = dict(references)
+    return awaited
+
+
 def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem]) -> TaskResult:
     """Record that an owner has left or returned. The result names no key and no host, so none is searched."""
     resolved = resolve_owner(task.vault, owner, owned, task.hosts)
@@ -471,8 +483,12 @@ def _list_remaining_steps(
     each host.
     """
     steps = list(compromise_steps.list_for_key_ids(unknown, _list_undecided_keys(task, survey, key_ids)))
-    steps += compromise_steps.list_for_hosts(copies, _find_left_out(task, copies), _find_only_copies(survey, copies))
-    steps += compromise_steps.list_for_failures(_read_failures(task, copies))
+    awaited = _read_awaited_requests(task, copies)
+    left_out = _find_left_out(task, copies)
+    steps += compromise_steps.list_for_hosts(copies, left_out, _find_only_copies(survey, copies), awaited)
+    steps += compromise_steps.list_for_approvals(awaited)
+    failed = [name for name in _read_failures(task, copies) if name not in awaited]
+    steps += compromise_steps.list_for_failures(failed)
     steps += compromise_steps.list_for_unreadable_keys(copies)
     if any(host_copies.needing_library for host_copies in copies.values()):
         algorithms = None if unknown else _collect_algorithms(task, survey, key_ids, copies)

@@ -212,6 +212,7 @@ def test_waiting_fails_compromise(site):
     outcome = site.run("compromise", **variables)
 
     assert not outcome.succeeded and "request 2 has waited" in outcome.output
+    assert "Have the CA approve request 2 " in outcome.message and "Fix " not in outcome.message
     site.ca.approve("2")
     site.run("compromise", **variables)
     assert site.read_key_id() != stolen
