@@ -65,7 +65,7 @@ _TRANSIENT_STATUSES = frozenset({412, 429, 472, 473, 500, 502, 503, 504})
 _ENGINE_UPGRADE_ERRORS = ("Upgrading from non-versioned", "Waiting for the primary to upgrade from non-versioned")
 _INITIAL_RETRY_DELAY = 0.05
 _MAX_RETRY_DELAY = 3.0
-#: A TLS handshake takes the CPU time of about six HTTP requests, and most tasks send few. So a client starts with a few
+#: A TLS handshake takes the CPU time of several HTTP requests, and most tasks send few. So a client starts with a few
 #: connections, and may open one more for each so many items of concurrent work.
 _INITIAL_CONNECTIONS = 4
 _ITEMS_PER_CONNECTION = 24

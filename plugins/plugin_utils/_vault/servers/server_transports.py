@@ -4,7 +4,7 @@
 
 """Send single HTTP requests to one address of a vault server, on a connection that is kept alive.
 
-A direct connection uses the standard library, which takes a third of hvac's CPU time. hvac serves an address for which
+A direct connection uses the standard library, which needs far less CPU time. hvac serves an address for which
 the environment has a proxy or a login in .netrc. Neither follows a redirect or repeats a request, and both raise the
 exceptions of ``requests``.
 """
