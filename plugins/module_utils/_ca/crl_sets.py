@@ -177,7 +177,7 @@ def _may_lack_root(request: TrustRequest, ca: x509.Certificate) -> bool:
 
 
 def _replace(selected: Sequence[_Verified], present: Sequence[x509.CertificateRevocationList]) -> Selection:
-    """Take each selected CRL that may replace its predecessors in the file, and otherwise keep those."""
+    """Use each selected CRL if it may replace the file's earlier CRLs of that CA; otherwise keep those."""
     selection = Selection()
     for found in selected:
         predecessors = list(filter(found.covers, present))

@@ -81,7 +81,7 @@ def has_issued(ca: x509.Certificate, signed: x509.Certificate | x509.Certificate
 
 
 def is_proven(ca: x509.Certificate, witnesses: Iterable[x509.Certificate | x509.CertificateRevocationList]) -> bool:
-    """Return whether a certificate from an unverified source has the key that has signed one of the witnesses."""
+    """Return whether the key of an unverified CA certificate has signed one of these certificates or CRLs."""
     key = ca.public_key()
     if isinstance(key, rsa.RSAPublicKey) and key.public_numbers().e > _MAX_RSA_EXPONENT:
         return False

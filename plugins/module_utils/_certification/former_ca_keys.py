@@ -147,7 +147,7 @@ class _Merger:
     def __init__(
         self, task: _Task, certificates: Sequence[bytes], run: _Run, cas: Sequence[CertificateAuthority]
     ) -> None:
-        """Use the current key, which is the first of ``cas``."""
+        """Run the task with the CA's current key, which is the first of ``cas``."""
         current = run(task, cas[0], cas[1:])
         self._cas = cas
         self._task = task

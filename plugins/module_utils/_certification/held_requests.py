@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep what a CA has answered to a request that it has not fulfilled (docs/formats.md).
+"""Store on the host that a CA holds a CSR for approval, or has denied it (docs/formats.md).
 
 The CA either holds the request for approval, or has denied it. The note keeps every controller from submitting the
 same CSR again. There is at most one for each certificate path.
@@ -34,7 +34,7 @@ def build_path(state_dir: str, certificate_path: str) -> str:
 
 
 def build_empty(path: str = "") -> HeldNote:
-    """Return the value that stands for no note."""
+    """Return an empty note, which means that no CSR is held or denied."""
     return {"path": path, "order": "", "reference": "", "denial": "", "since": ""}
 
 

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_eviden
 
 
 def parse_all(certificates: Iterable[bytes]) -> list[CertificateFacts]:
-    """Parse DER certificates, without repetitions. As damaged notes in the vault, malformed ones count for nothing."""
+    """Parse DER certificates, and skip duplicates and malformed ones."""
     parsed = []
     for certificate in dict.fromkeys(certificates):
         with contextlib.suppress(FormatError):

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Choose the certificates that an exported key takes along: all of its own, and their chains.
+"""Choose the certificates to export with a key: all of its own, and their chains.
 
 The export's files decide which is the current one. The vault only adds what they lack.
 """

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Collect the errors of single exports, so that one holds back no other."""
+"""Collect the errors of individual exports, so that a failed export does not stop the others."""
 
 from __future__ import annotations
 

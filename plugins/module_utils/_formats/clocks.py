@@ -30,7 +30,7 @@ def parse_validity(not_before: str | None, not_after: str | None) -> Validity | 
 
 
 def is_future(time: datetime.datetime, *readings: datetime.datetime | None) -> bool:
-    """Return whether a time is still to come on each of the clocks whose reading is known."""
+    """Return whether a time is in the future on every clock whose reading is known."""
     return all(time - SKEW > now for now in readings if now)
 
 

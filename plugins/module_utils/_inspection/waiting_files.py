@@ -14,7 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import unt
 
 
 def list_taken(waiting: Iterable[str]) -> list[str]:
-    """Return the paths that are known to be gone. A directory that is missing or closed to this user shows nothing."""
+    """Return the paths that are known to be gone, which excludes those in a missing or unreadable directory."""
     taken = []
     for path in waiting:
         directory = os.path.dirname(path)

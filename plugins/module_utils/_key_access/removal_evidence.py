@@ -89,7 +89,7 @@ class RetiredHolder(RemovalEvidence):
 
 @dataclass(frozen=True)
 class UnusedSuccessor(RemovalEvidence):
-    """The key waits at a successor's location, and the vault knows of no use. The host must find it to be ours too."""
+    """The key is a successor that the vault has never seen in use. The host must also verify its origin."""
 
     location: str
 
@@ -110,7 +110,7 @@ class RehearsalKey(RemovalEvidence):
 
 @dataclass(frozen=True)
 class EarlierNote(RemovalEvidence):
-    """Before an interruption, this host noted the name of a reason for the key's random label (leftover_notes.py)."""
+    """An interrupted run has recorded a reason to destroy the key with this random label (leftover_notes.py)."""
 
     label: str
     reason: str

@@ -263,7 +263,7 @@ class _Update:
             self._fail(plan.file, {"class": StateError.__name__, "message": problem})
 
     def _can_wait(self, plan: _Plan, gap: protocol.Gap) -> bool:
-        """Return whether the services can work with what the file has of a gap's CAs, until a later run."""
+        """Return whether the file's entries for the CAs that provided no roots or CRLs suffice until a later run."""
         awaited = plan.content.awaited
         if not (gap["can_wait"] and plan.content.present) or (awaited and self._request["is_incident"]):
             return False
@@ -272,7 +272,7 @@ class _Update:
         return not any(crl_sets.expires_by(crl, times.now() + _URGENT) for crl in _load_crls(awaited))
 
     def _examine_crls(self, plan: _Plan, entries: Sequence[Entry]) -> None:
-        """Report the dates of the file's CRLs, and those that expire although no gap explains that."""
+        """Report the dates of the file's CRLs, and those about to expire for which no problem is reported yet."""
         dates: dict[str, protocol.CrlDates] = {}
         present = {entry.text for entry in plan.content.present}
         crls = _load_crls(entries)

@@ -123,7 +123,7 @@ class StoreKind:
         return self.get_name(text).endswith(build_predecessor_name("", key_id))
 
     def describe_key(self) -> str:
-        """Return the words for any key of this kind, for a message that must not quote its location."""
+        """Return a generic name for keys of this kind, for a message that must not quote a key's location."""
         return f"a key in a {self.name} store"
 
     def explain_unsupported(self, operation: str) -> KeyReferenceError:
@@ -365,7 +365,7 @@ class KeyLocation:
 
     @property
     def identity_in_use(self) -> str:
-        """The identity of the key in use that the location belongs to, as itself, its successor or a predecessor."""
+        """The identity of the key in use, also if this location is that of its successor or a predecessor."""
         return KeyLocation.parse(self.without_rotation_suffix).identity
 
     @property

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read the recovery groups of all hosts, whose agents the playbook status counts as today's.
+"""Read the recovery groups of all hosts. The playbook status treats their agents as the current ones.
 
 The inventory is read only when a run is about to remove a key that needs its archive. One host is evaluated for each
 way in which ``keyops_recovery_groups`` is written (host_samples.py).
@@ -52,7 +52,7 @@ def read(templar: Any, variables: Mapping[str, Any], is_required: bool) -> list[
 
 
 def _select_hosts(variables: Mapping[str, Any]) -> list[str]:
-    """Return the sample of hosts. The first worker of a play selects it, lest the cost grow with the fleet's square."""
+    """Return the sample of hosts. Only the play's first worker selects it, which avoids quadratic cost."""
     topic = f"hosts with recovery groups {run_notes.name_play(variables)}"
     with run_notes.lock(topic):
         noted = run_notes.read(topic)

@@ -68,7 +68,7 @@ class DiskKey:
 
     @property
     def description(self) -> str:
-        """The volume in words."""
+        """A description of the volume, for messages."""
         return escape_controls(f"the LUKS volume {self.uuid} of {self.host}")
 
 

@@ -155,7 +155,7 @@ class KeyHistory:
 
 
 def resolve_owner(vault: Vault, name: str) -> Owner:
-    """Return the owner that a name means in the archive, or raise OptionError if several people have had it."""
+    """Resolve a name to a key owner in the archive, or raise OptionError if several people have had it."""
     owner = owner_names.resolve(vault, name, lambda: _owns_keys(vault, name))
     owner.require_unambiguous("key_owner")
     return owner

@@ -117,7 +117,7 @@ def is_pending(held: HeldRow | None) -> bool:
 
 
 def explain_pending(held: HeldRow) -> str:
-    """Return the words for a request that waits."""
+    """Describe a CSR that waits for the CA's approval, for a message."""
     return f"request {held['reference']} has waited for the CA's approval since {held['since']}"
 
 

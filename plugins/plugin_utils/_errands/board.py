@@ -136,7 +136,7 @@ class Board:
             run_files.write(name, dataclasses.asdict(answer))
 
     def collect_answers(self) -> list[Answer[Any]] | None:
-        """Return the answer to each errand of the host's posting, or None if the round has not released it."""
+        """Return the answer to each errand that the host has posted, or None if it must wait for a later round."""
         posting = self._read_posting()
         plan = self._read_plan()
         if not (posting and plan and plan["is_released"]):

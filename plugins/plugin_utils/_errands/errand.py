@@ -27,7 +27,7 @@ _KINDS: dict[str, type[Errand[Any]]] = {}
 
 @dataclass(frozen=True)
 class Answer(Generic[ReplyT]):
-    """What has come of an errand. ``reply`` is None if it was not carried out, or has nothing to report."""
+    """The result of an errand. ``reply`` is None if it was not carried out, or has nothing to report."""
 
     reply: ReplyT | None = None
     problem: Problem | None = None
@@ -35,7 +35,7 @@ class Answer(Generic[ReplyT]):
 
 @dataclass(frozen=True)
 class Supplies:
-    """What the task of an errand has, and the board must not.
+    """The context of the task that runs an errand. It must not be stored on the board.
 
     Attributes:
         issuer: The issuer of the item at the errand's ``position``.

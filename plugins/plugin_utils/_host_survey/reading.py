@@ -276,7 +276,7 @@ def _merge_receipts(listed: Iterable[ObservedReceipt], keys: Iterable[ObservedKe
 
 
 def _read_missing_key(row: protocol.Row, declared_by_path: Mapping[str, Declaration]) -> AbsentKey | NotSearched:
-    """Parse the row of a key that the host has not seen. With an error, it could not look, and the key may exist."""
+    """Parse the row of a key that the host has not found. With an error, the inspection failed, and it may exist."""
     path = host_rows.require_text(row["key"])
     if not row.get("error"):
         return AbsentKey(path, declared_by_path.get(path, UNDECLARED))

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Word what the operator must still do after a compromise, apart from revocations."""
+"""Describe what the operator must still do after a compromise, apart from revocations."""
 
 from __future__ import annotations
 

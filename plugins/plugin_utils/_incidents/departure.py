@@ -276,7 +276,7 @@ class Departure:
 
 
 def resolve_owner(vault: Vault, name: str, items: Sequence[OwnedItem], hosts: Collection[str]) -> Owner:
-    """Return whom the name of a departed owner means, or raise OptionError if several people have had it."""
+    """Resolve the name of a departed owner, or raise OptionError if several people have had it."""
     normalized = owner_spellings.normalize(name)
     has_own_departure = standing.has_ever_left(vault, normalized)
     if not has_own_departure:  # otherwise the same command could not finish or cancel that departure

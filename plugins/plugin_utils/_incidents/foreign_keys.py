@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class Inventory:
-    """What the inventory tells about the other hosts. By default it tells nothing.
+    """The inventory's facts about the other hosts; empty by default.
 
     Attributes:
         may_be_same_machine: Whether a host's connection may lead to the retiring host's machine.
@@ -94,7 +94,7 @@ class KeptFile:
 
 
 class Ownership:
-    """Whose keys the search of a retiring host has found."""
+    """The holders of the keys that were found on a retiring host."""
 
     def __init__(self, run: Retirement, search: HostSurvey, proven: Set[str]) -> None:
         """Read nothing yet. ``proven`` has the IDs of the keys whose possession the host has proven."""

@@ -59,7 +59,7 @@ class KnownKeys(Ownerships):
 
 @dataclass
 class OwnerKeys:
-    """What ends with a departure.
+    """The keys and certificates that an owner's departure takes out of use.
 
     Attributes:
         owners: The normalized names whose keys end.

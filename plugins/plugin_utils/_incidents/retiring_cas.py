@@ -33,7 +33,7 @@ OUTLIVING = "the CA's key stays, and other certificates may depend on it"
 
 @dataclass(frozen=True)
 class Division:
-    """The keys that a retirement would remove, without and with only the CAs' keys that stay."""
+    """The keys of a retiring host, divided into those to remove and the CA keys that stay."""
 
     to_remove: list[KeyToRemove]
     kept: list[KeyToRemove]
@@ -42,7 +42,7 @@ class Division:
 def divide(
     vault: Vault, keys: Sequence[KeyToRemove], declared: Sequence[Declaration], is_issuer: Callable[[str], bool]
 ) -> Division:
-    """Set the CAs' keys apart for which there is no reason. ``declared`` has the host's items."""
+    """Separate the CA keys that there is no reason to destroy. ``declared`` has the host's items."""
     items = {item.key: item for item in declared}
     ca_ids = {
         str(item.key.key_id) for item in keys if _is_ca(item, items.get(item.declared.path, UNDECLARED), is_issuer)

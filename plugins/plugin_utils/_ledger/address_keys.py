@@ -52,7 +52,7 @@ class Split:
 
 
 def find_splits(vault: Vault, host: str, hosts: Collection[str], check_mode: bool) -> Iterator[Split]:
-    """Add a host to the index, except in check mode, and yield a split for each of its addresses that has one.
+    """Index a host's email addresses, except in check mode, and yield those for which hosts' keys differ.
 
     Args:
         hosts: The hosts of the inventory.
@@ -75,7 +75,7 @@ def find_splits(vault: Vault, host: str, hosts: Collection[str], check_mode: boo
 def _join_index(
     vault: Vault, host: str, hosts: Collection[str], hosts_by_address: Mapping[str, frozenset[str]]
 ) -> dict[str, frozenset[str]]:
-    """Add a host to those of the addresses that lack it, and return the hosts that these have afterwards."""
+    """Add a host to the index of each address that lacks it, and return the updated hosts of those addresses."""
     new_addresses = [address for address, indexed in hosts_by_address.items() if host not in indexed]
     for address in new_addresses:
         address_hosts.add(vault, address, host, hosts)

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Describe a certificate by the CAs above it, which is how certificate_standing.py is asked about it."""
+"""Describe a certificate and the CAs above it, as the input for certificate_standing.py."""
 
 from __future__ import annotations
 

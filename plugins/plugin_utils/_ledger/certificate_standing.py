@@ -59,7 +59,7 @@ class RevocationCause(enum.Enum):
 
 
 class Certificate(Protocol):
-    """A certificate in hand (``Leaf``), or the facts that a run has recorded about one."""
+    """A certificate itself (``Leaf``), or the facts that a run has recorded about one."""
 
     @property
     def digest(self) -> str:
@@ -138,7 +138,7 @@ def list_revoked_in_incidents(vault: Vault) -> list[bytes]:
 
 @dataclass(frozen=True)
 class RevokedCas:
-    """What the vault knows against the CAs that were looked up.
+    """The bans and revocations that the vault records for the CAs that were looked up.
 
     Attributes:
         tainted: The identifiers of tainted keys.

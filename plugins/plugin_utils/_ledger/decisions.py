@@ -222,7 +222,7 @@ def read_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, list[bytes]]:
 
 
 def count_holds(vault: Vault, key_ids: Iterable[str]) -> dict[str, int]:
-    """Return the number of each key's holds and releases. A decision applies only while its ``Target`` has this one."""
+    """Count each key's legal holds and releases. A decision applies only while its ``Target`` has that count."""
     return {key_id: len(contents) for key_id, contents in read_holds(vault, key_ids).items()}
 
 

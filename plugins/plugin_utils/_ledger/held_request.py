@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What the vault notes of a request that a CA has not fulfilled. It is only shown: the host's own note decides."""
+"""The vault's note of a CSR that a CA holds or has denied. It is only for reports: runs act on the host's note."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ KeyFilter = Callable[[Collection[str]], Collection[str]]
 
 @dataclass(frozen=True)
 class KeyMarks:
-    """A filter for each kind of note. The note of a key that passes may no longer be in effect."""
+    """Filters that select the keys with each kind of note, even if that note is no longer in effect."""
 
     select_frozen: KeyFilter
     select_held: KeyFilter

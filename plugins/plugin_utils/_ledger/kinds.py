@@ -40,7 +40,7 @@ _ALL_DUTIES = _AGENTS | _OBSERVERS | _REQUESTERS | _DESTROYERS
 
 
 class Damage(Enum):
-    """What an object means that cannot be parsed or verified."""
+    """How to treat an object that cannot be parsed or verified."""
 
     RESTRICTS = auto()  # it forbids whatever a valid one could forbid
     IGNORED = auto()  # it counts for nothing
@@ -50,7 +50,7 @@ class Damage(Enum):
 
 
 class Merge(Enum):
-    """How the objects that only a copy has enter the vault. merge.py has a function for each rule."""
+    """How a merge restores objects that only the vault's copy has. merge.py has a function for each rule."""
 
     ADD = auto()  # under the same name, unless that is taken
     UNION = auto()  # every note counts, so the missing ones are appended

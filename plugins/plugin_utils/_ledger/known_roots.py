@@ -96,7 +96,7 @@ def _read_root_subject(der: bytes) -> x509.Name | None:
 def _list_places(
     vault: Vault, entry: SigningKey, certificates: Iterable[KnownCertificate], replacements: Iterable[Replacement]
 ) -> tuple[Place, ...]:
-    """Return where a key has been. The register has only its first place, which is temporary for a successor."""
+    """Return a key's locations. The signing register has only the first, which is temporary for a successor."""
     places = [Place(note.host, note.location) for note in replacements if note.successor == entry.key_id]
     if not places:
         places.append(Place(entry.host, entry.place))

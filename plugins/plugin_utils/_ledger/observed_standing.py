@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Answer what holds for the keys that runs last saw on hosts, without contacting a host.
+"""Evaluate the state of the keys that runs last saw on hosts, without contacting a host.
 
 The sightings are the hosts' claims. They may cause a report, a warning or a contact with a host, and nothing else.
 """

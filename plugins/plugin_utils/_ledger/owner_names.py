@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Answer whom an operator means by the name of an owner. All duties with access to the archive can ask.
+"""Resolve a name that an operator gives to a key owner. Any duty with access to the archive suffices.
 
 1. The ID of a person of the playbook people means that person, whose history includes their former owners.
 2. Any other name that owns a key means that owner alone. The people who also have the name are only mentioned.
@@ -29,7 +29,7 @@ _MAX_NAMED = 10
 
 @dataclass(frozen=True)
 class Owner:
-    """The meaning of a name.
+    """The key owner to which a name resolves.
 
     Attributes:
         name: The person's ID, or else the name as it was given.
@@ -58,7 +58,7 @@ class Owner:
 
 
 def resolve(vault: Vault, name: str, owns_keys: Callable[[], bool], *, ignores_case: bool = False) -> Owner:
-    """Return the meaning of a name. ``owns_keys`` may be slow, and is called only if a person has the name.
+    """Resolve a name to a key owner. ``owns_keys`` may be slow, and is called only if a person has the name.
 
     Args:
         ignores_case: Whether names that differ only in case are one owner, as they are for a departure.
@@ -100,7 +100,7 @@ def find_claimed(vault: Vault, key_owners: Iterable[str], person: Names) -> set[
 
 
 def find_successors(vault: Vault, addresses: Collection[str]) -> dict[str, set[str]]:
-    """Return, for each normalized address that has left as an owner, the normalized IDs to which it has passed."""
+    """Return, by departed owner's address, the IDs of the current people who have it. Both are normalized."""
     ids_by_address = {}
     for address, bearers in person_names.find(vault, addresses).items():
         ids_by_address[address] = {person.normalized_id for person in bearers.people if address in person.addresses}

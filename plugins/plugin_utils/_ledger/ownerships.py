@@ -72,7 +72,7 @@ class Ownerships:
 
     @cached_property
     def person_ids(self) -> dict[str, set[str]]:
-        """By normalized owner, the ID that it is, or else the IDs of the people who have it as a former owner."""
+        """Person IDs by normalized key owner: the person with that ID, or else those with it as a former owner."""
         person_ids: dict[str, set[str]] = {}
         for person_id, person in self.people.items():
             for owner in person.former_owners:

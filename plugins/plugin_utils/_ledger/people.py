@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 @dataclass(frozen=True)
 class People:
-    """All people, and what the vault knows against them and their keys.
+    """All people, with the departures, bans and revocations that the vault records for them and their keys.
 
     Attributes:
         by_id: By ``Person.normalized_id``.

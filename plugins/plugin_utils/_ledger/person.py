@@ -235,7 +235,7 @@ class Person:
         return key_ids
 
     def list_generated_key_ids(self) -> set[str]:
-        """Return the keys that were generated for the listed deliveries, or in vain. No other person can have them."""
+        """Return the IDs of the keys generated for this person, even unused ones. No other person can have them."""
         key_ids = set(self.unused_key_ids)
         for delivery in self.deliveries:
             if delivery.cause not in (Cause.HISTORY, Cause.ADOPTED):

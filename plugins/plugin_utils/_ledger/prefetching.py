@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Fetch together what a step is about to ask, so that it waits for a vault server once instead of for each question.
+"""Prefetch the vault objects that a step will read, to save round trips to a vault server.
 
 The answers only fill the vault's read cache, and expire by its rules (_vault/read_cache.py). Call these functions after
 the step's last write or call to a host. A path that the step does not ask for costs a needless HTTP request.

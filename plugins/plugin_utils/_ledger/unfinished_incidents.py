@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Derive what incidents still lack: a stolen key, a compromised or retired host, or an owner who has left.
+"""Find the unfinished steps of incidents: a stolen key, a compromised or retired host, or an owner who has left.
 
 - Only notes that incidents have always written are read. So the answer covers earlier releases and killed runs.
 - A step is listed only if the incident's playbook demands it too, so that a successful run always ends it. The operator

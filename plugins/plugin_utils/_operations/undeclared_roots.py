@@ -53,7 +53,7 @@ class DeclaredRoots:
 
 
 def find(vault: Vault, declared: DeclaredRoots, missing: Collection[str]) -> dict[str, KnownRoot]:
-    """Return, by location, the root that each of these missing keys has been until its item moved."""
+    """Return, by location of a missing key, the known root CA whose item has moved there without its key."""
     if not missing:
         return {}
     known = known_roots.list_current(vault)
@@ -98,6 +98,6 @@ def _normalize(name: x509.Name) -> list[tuple[str, str]]:
 
 
 def _is_declared(vault: Vault, root: KnownRoot, may_declare: MayDeclare) -> bool:
-    """Return whether a host that is in service has an item for one of a root's places."""
+    """Return whether a host in service declares a key at one of a root CA's known locations."""
     ended = standing.find_out_of_service(vault, {place.host for place in root.places})
     return any(place.host not in ended and may_declare(place.host, place.location) for place in root.places)

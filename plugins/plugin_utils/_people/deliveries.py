@@ -60,7 +60,7 @@ def has_released_earlier_file(run: PeopleRun) -> bool:
 
 
 def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
-    """Note the files that a real run would write. Return the requests on which it depends whether anything changes."""
+    """Record the files that a real run would write. Return the recovery requests that check mode must also try."""
     unfinished = run.list_unfinished()
     started = [pair for pair in unfinished if pair[1].stage is Stage.STARTED and _is_served(run, pair[0])]
     _create_directories(run, started)

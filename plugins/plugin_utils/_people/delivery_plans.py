@@ -60,7 +60,7 @@ def _observe_work(person: Person, delivery: Delivery, observed: Observed) -> Per
 
 
 def withdraw(person: Person, deliveries: Iterable[Delivery]) -> Person:
-    """Return the person without whatever has not been taken of these deliveries."""
+    """Return the person's state after withdrawing the parts of these deliveries that have not been taken."""
     for delivery in deliveries:
         if delivery.is_withdrawn or not (delivery.is_in_progress or delivery.waiting):
             continue
@@ -72,7 +72,7 @@ def withdraw(person: Person, deliveries: Iterable[Delivery]) -> Person:
 
 
 def withdraw_invalid(person: Person, observed: Observed) -> Person:
-    """Withdraw the deliveries that have a banned key, unless a history was written with that key in the knowledge."""
+    """Withdraw the deliveries that have a banned key, unless it was already banned when their file was written."""
     invalid = []
     for delivery in person.deliveries:
         key_ids = {key.key_id for key in delivery.keys if not key.was_banned}
@@ -192,7 +192,7 @@ def _compute_spec(person: Person, entries: Iterable[str], wanted: Wanted) -> str
 
 
 def _build(person: Person, cause: Cause, observed: Observed) -> Delivery:
-    """Return the person's next delivery. Its token is new even if a restored vault uses its number again."""
+    """Return the person's next delivery. Its identifier, ``token``, is new even if a restored vault reuses a number."""
     number = person.next_number
     token = canonical.hash_bytes(canonical.dumps([person.normalized_id, number, observed.timestamp]))[:24]
     return Delivery(

@@ -88,7 +88,7 @@ def _remove_keys(run: PeopleRun, ended: Sequence[tuple[Person, Delivery]]) -> No
 
 
 def _forget_missing_keys(run: PeopleRun, ended: Sequence[Delivery]) -> None:
-    """Expect no key in a working directory that the station has lost. Its archive remains."""
+    """Remove the vault's expectation of keys that are gone from these working directories. Their archives remain."""
     missing = []
     for delivery in ended:
         work = run.observed.get_work(delivery)

@@ -163,7 +163,7 @@ def _build_lists(run: PeopleRun, jobs: Sequence[Job]) -> dict[str, list[Any]]:
 
 
 def _record_owners(run: PeopleRun, jobs: Sequence[Job], key_ids: Mapping[str, str]) -> None:
-    """Note whose the signing keys are, so that a departure finds them. An archive already names its owner."""
+    """Record the signing keys' owners, so that a departure finds them. An archive record already names its owner."""
     owners = {}
     for job in jobs:
         for entry, item in job.items.items():
@@ -188,7 +188,7 @@ def _is_certified(job: Job, outcome: PassOutcome) -> bool:
 def _find_error(
     job: Job, outcome: PassOutcome, waiting: Mapping[Any, WaitingRow], issuer_problems: Mapping[str, str] | None
 ) -> ErrorRow | None:
-    """Return the first problem of a delivery's keys. Their paths become the entries' names, so that people share it."""
+    """Return the first problem of a delivery's keys, with entry names for paths so that equal errors are grouped."""
     if outcome.fatal and outcome.fatal.failure:
         return outcome.fatal.failure.build_row()
     for entry, item in job.items.items():
@@ -252,7 +252,7 @@ def _build_parcel(
 
 
 def _select_own_keys(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Parcel]:
-    """Return the parcels whose keys the vault knows nowhere else than in their delivery's working directory.
+    """Return the deliveries whose keys the vault has recorded only in their own working directory.
 
     So a key that was put there is not handed over, and a signing key reaches no second file.
     """

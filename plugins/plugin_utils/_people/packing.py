@@ -49,7 +49,7 @@ class Written:
 
 
 def write(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Written]:
-    """Run steps 1 and 2 for deliveries of different people, and return those that have succeeded."""
+    """Write and record the files of different people (steps 1 and 2), and return the successful deliveries."""
     if not parcels:
         return []
     parcels = [replace(parcel, delivery=_locate(run, parcel)) for parcel in parcels]
@@ -127,7 +127,7 @@ def _log_exports(run: PeopleRun, written: Sequence[Written]) -> None:
 
 
 def release(run: PeopleRun, written: Sequence[Written]) -> None:
-    """Run steps 3 and 4."""
+    """Remove the key files, and move each file and page to where they are taken (steps 3 and 4)."""
     removals = {}
     for item in written:
         removals.update(people_evidence.collect_delivered(item.delivery, item.work))

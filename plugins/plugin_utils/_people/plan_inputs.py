@@ -66,7 +66,7 @@ class Observed:
 
     @property
     def timestamp(self) -> str:
-        """The controller's time, as notes have it."""
+        """The controller's time, in the format of the vault's notes."""
         return times.format_time(self.now)
 
     @property
@@ -83,7 +83,7 @@ class Observed:
         return self.station["work"].get(delivery.token)
 
     def is_generated_at(self, location: str, key_id: str) -> bool:
-        """Return whether the station has proven a key at this location, and no host anywhere else."""
+        """Return whether the key was archived or registered at this location of the station, and nowhere else."""
         return set(self.origins.get(key_id, ())) == {(self.host, location)}
 
     def list_expected(self, delivery: Delivery) -> dict[str, str]:

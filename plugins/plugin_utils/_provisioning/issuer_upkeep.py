@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Look after the issuers of a host's keys in every rotation: renew their CRLs, and announce their own expiry."""
+"""Maintain the issuers of a host's keys in every rotation: renew their CRLs, and warn before they expire."""
 
 from __future__ import annotations
 

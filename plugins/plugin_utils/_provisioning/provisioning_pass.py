@@ -185,7 +185,7 @@ class ProvisioningPass:
         self._record_certificates()  # 5
 
     def _send_receipts(self) -> None:
-        """Send the receipts that no call has taken along."""
+        """Send the queued receipts that no earlier call to the host has included."""
         sent: Archived = Archived.attempt(self._connection.send_queued)
         if sent.failure:
             archived = self._outcome.archived or sent

@@ -44,7 +44,7 @@ def collect(host: ManagedHost, exports: Sequence[Row]) -> dict[str, DerivedRemov
 
 
 def _find_keys_with_owners(host: ManagedHost, exports: Sequence[Row], copied: Collection[str]) -> set[str]:
-    """Return the IDs of the recipients without a copy that were delivered earlier, or archived on another host."""
+    """Return the IDs of the recipient keys outside ``copied`` that were delivered, or archived on another host."""
     recipients: set[str] = set()
     on_station: set[str] = set()
     for export in exports:

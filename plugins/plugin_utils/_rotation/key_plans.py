@@ -272,7 +272,7 @@ def _plan_key_selected_by_id(
 def _plan_key_with_fixed_name(
     plan: KeyPlan, options: KeyOptions, host: HostFacts, key_reasons: list[Reason]
 ) -> KeyPlan:
-    """Plan a key whose location no successor can take."""
+    """Plan a key that cannot be rotated, because its store cannot give a successor its location."""
     warnings = []
     if host.successor:
         warnings.append(

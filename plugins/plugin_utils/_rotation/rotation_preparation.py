@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The step of rotated_keys that spends: it generates, archives and certifies successors, and renews certificates.
+"""The preparation in rotated_keys: generate, archive and certify successors, and renew certificates.
 
 What can be known beforehand is checked first, in check mode too.
 """

@@ -248,7 +248,7 @@ class RotationState:
             self.progress.fail(owners.get(location, location), error)
 
     def leave(self, key: str) -> None:
-        """Leave a key to the run that has overtaken this one."""
+        """Skip a key that a concurrent run has changed."""
         progress = self.progress.of(key)
         progress.outcome = "overtaken"
         progress.is_stopped = True

@@ -261,7 +261,7 @@ def _warn_of_undeclared(
 
 
 def _is_affected(state: RotationState, planned: PlannedKey) -> bool:
-    """Return whether the run has to do with a key. In an incident, it only has if a stolen key is involved."""
+    """Return whether the run applies to a key. In an incident, it does only if a stolen key is involved."""
     if not state.criteria.compromised:
         return True
     row = planned.row

@@ -112,7 +112,7 @@ def _inspect(job: Switching, reply: _InspectionReply | None) -> tuple[_Inspectio
 
 
 def _check_inspection(job: Switching, reply: _InspectionReply) -> list[CheckedRow]:
-    """Return the validated rows of an inspection. No clock keeps a banned key in use."""
+    """Return the validated rows of an inspection. A clock conflict does not block the replacement of a banned key."""
     rows = rotation_rows.check_inspection_rows(job.items, job.host.policy, reply)
     key_ids = [str(row["key_id"]) for row in rows if rotation_rows.has_clock_conflict(row)]
     if not key_ids:

@@ -16,7 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declaratio
 
 
 def list_problems(rows: Iterable[Mapping[str, Any]], declared: Sequence[Declaration]) -> dict[str, Problem]:
-    """Return, by key, a problem for each whose service has no certificate, or whose certificate is about to end.
+    """Return a problem for each key whose service has no certificate, or whose certificate is about to expire.
 
     Args:
         rows: Those of key_certificate, after all errands.

@@ -53,7 +53,7 @@ class Revoke(Routine[Inputs]):
 def ask_issuers(
     run: Run, offers: Sequence[tuple[int, Mapping[str, Any]]], vault: Mapping[str, object]
 ) -> Sequence[Mapping[str, Any]]:
-    """Make each offer, and return the merged rows.
+    """Ask each issuer in ``offers`` to revoke its certificates, and return the merged rows.
 
     Args:
         offers: Each with the index, in the role's ``__keyops_items``, of an item that has its issuer.
@@ -111,7 +111,7 @@ def _send_to_ca(run: Run, position: int, offer: Mapping[str, Any]) -> Ticket[Tas
 
 
 def _is_ambiguous(issuer: TasksIssuer, offers: Sequence[tuple[int, Mapping[str, Any]]]) -> bool:
-    """Return whether the vault's notes for this issuer may also mean another one of the offers."""
+    """Return whether another issuer in ``offers`` has the same identifier in the vault's notes as this one."""
     for _position, offer in offers:
         other = offer["issuer"]
         if isinstance(other, Mapping) and issuer.may_be_mistaken_for(TasksIssuer(other.get("tasks"))):

@@ -137,7 +137,7 @@ class Rotate(Routine[Inputs]):
         return any(not keys.get(key, {}).get("is_stopped") for key in cas)
 
     def _certify(self, requests: Requests) -> Certification:
-        """Obtain the requested certificates, and return what has come of that."""
+        """Obtain the requested certificates, and return the outcome."""
         if requests.resumes:
             # rotated_keys evaluates the files that these tasks leave, so their answers are not needed.
             for to_certify in requests.uncertified:
@@ -216,7 +216,7 @@ class Rotate(Routine[Inputs]):
         return found
 
     def _await_crls(self) -> None:
-        """Wait for the CRLs, unless an earlier wait has. A host with nothing else to do then usually needs no task."""
+        """Wait for the CRL renewals that are still pending. A host without other work then usually needs no task."""
         if not self._crl_tickets:
             return
         has_shared_keys = self._progress.get("needs_pass") and not self.inputs.get("defers_shared_keys")

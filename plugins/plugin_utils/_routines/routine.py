@@ -57,7 +57,7 @@ class Routine(abc.ABC, Generic[InputsT]):
 
 
 class _State(TypedDict):
-    """What one task of a routine leaves to the next."""
+    """The state that one task of a routine passes to the next."""
 
     journal: Journal
     result: TaskResult

@@ -117,16 +117,16 @@ class Run:
         return self._common_options.get(name)
 
     def remember(self, read: Callable[[], ValueT]) -> ValueT:
-        """Return the JSON value that ``read`` gave when the routine first came here."""
+        """Call ``read`` once, and return the same JSON value whenever a later task replays this step."""
         return self._take_step("remember", read)
 
     def warn(self, warning: str) -> None:
-        """Display a warning, unless an earlier task has come this far."""
+        """Display a warning, but not again when a later task replays this step."""
         if self._position == len(self._journal):
             self.play.warn(warning)
 
     def send(self, errand: Errand[ReplyT]) -> Ticket[ReplyT]:
-        """Have the next wait run an errand."""
+        """Queue an errand, which runs when the routine next waits."""
         ticket = Ticket(errand)
         self._tickets.append(ticket)
         return ticket

@@ -90,7 +90,7 @@ def find_history_requests(vault: Vault, known: People, requests: Iterable[Reques
 
 
 def find_data_requests(vault: Vault, known: People, requests: Sequence[RequestRow]) -> set[str]:
-    """Return the IDs of the requests that are probably for data: no destinations, and a listed or departed owner."""
+    """Return the IDs of probable data recovery requests: without destinations, for a listed or departed owner."""
     owners = set(standing.find_departed_owners(vault, [request["key_owner"] for request in requests]))
     for person in known.by_id.values():
         owners.update(map(owner_spellings.normalize, (person.id, *person.former_owners)))

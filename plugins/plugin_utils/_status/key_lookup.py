@@ -84,7 +84,7 @@ def find_keys(survey: Survey, text: str, owner: Owner | None = None) -> list[Rec
 
 
 def resolve_owner(vault: Vault, survey: Survey, text: str) -> Owner:
-    """Return whom the text of a search means, if it is a name."""
+    """Resolve a search text to a key owner, if it is a name."""
 
     def owns_keys() -> bool:
         return any(_is_in_history(assessed.key, Owner(text)) for assessed in survey.keys.values())

@@ -167,7 +167,7 @@ def _recommend_for_offline_cas(status: Status) -> Iterator[_Step]:
 
 
 def _recommend_for_held_requests(status: Status) -> Iterator[_Step]:
-    """Yield the approvals that CAs owe. The playbook people has its own step for every unfinished delivery."""
+    """Yield the steps for CSRs that CAs hold or have denied. Unfinished deliveries to people have their own step."""
     of_hosts = status["certificates"]["held_requests"]
     states = {row["state"] for row in [*of_hosts, *status["delivered"]["held_requests"]]}
     if UNWANTED in states:

@@ -143,7 +143,7 @@ def _store_outcome(
 
 
 def _mark_limited(task: ControllerTask[protocol.Options], result: protocol.Result) -> protocol.Result:
-    """Return the audit's result, with a remark added if Ansible's ``--limit`` restricted it to some hosts.
+    """Return the audit's result, with a note added if Ansible's ``--limit`` restricted it to some hosts.
 
     The stored history of audits shows the restriction too.
     """

@@ -263,7 +263,7 @@ def _record_owners(state: RotationState) -> None:
 
 
 def _leave(state: RotationState, keys: Iterable[str]) -> None:
-    """Leave keys to the run that has overtaken this one. The interrupted step starts again for the others."""
+    """Skip the keys that a concurrent run has changed. The interrupted step starts again for the others."""
     for key in keys:
         state.leave(key)
     for taken in (state.discarded, state.prepared, state.switched):

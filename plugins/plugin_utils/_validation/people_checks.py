@@ -95,7 +95,7 @@ def check_entries(written: object, default_issuer: object, policy: object, playb
 
 
 def _replace_unknown_issuer(entry: Any) -> object:
-    """Return an entry with a valid issuer in place of one with gaps, so that its other options can be checked."""
+    """Replace an entry's issuer if it cannot be fully evaluated, so that its other options can be checked."""
     if isinstance(entry, Mapping) and has_gaps(entry.get("issuer")):
         return {**entry, "issuer": SELF_SIGNED}
     return entry

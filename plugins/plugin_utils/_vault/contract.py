@@ -188,7 +188,7 @@ class Vault(ABC):
 
     @contextmanager
     def take_turn(self, name: str) -> Iterator[None]:
-        """Run a ``with`` block while the run's other workers wait for the turn of this name, to avoid conflicts.
+        """Run a ``with`` block while other workers that use this name wait their turn, to avoid conflicts.
 
         It guarantees no exclusion: other controllers do not wait, and a slow worker loses its turn.
         """

@@ -88,7 +88,7 @@ def renew(settings: Mapping[str, Any], context: CrlContext) -> list[str]:
 
 
 def _has_former_key_to_attend(params: Options, ca: CertificateAuthority, context: CrlContext) -> bool:
-    """Return whether a former key of the CA owes a CRL or can be removed, or a key lacks another's revocation."""
+    """Return whether a former CA key must sign a CRL or can be removed, or a key lacks another's revocation."""
     formers = former_keys.find(params, ca, context.warnings)
     keys = [ca, *(former.ca for former in formers)]
     signers = [ca, *(former.ca for former in formers if not former.has_expired and not former.is_file_missing)]

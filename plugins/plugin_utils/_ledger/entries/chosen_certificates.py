@@ -28,14 +28,14 @@ _FORMAT = "keyops-chosen-certificate/1"
 
 @dataclass(frozen=True)
 class Claim:
-    """A DER certificate that a host is said to have."""
+    """A DER certificate that a host has, according to an unverified claim."""
 
     host: str
     der: bytes
 
 
 def find_ends(vault: Vault, names: Iterable[str]) -> dict[str, int]:
-    """Return the number of the last choice in each series, or 0."""
+    """Return the number of the latest note in each series of chosen certificates, or 0."""
     return numbered.find_ends(vault, paths.chosen_certificate, names)
 
 

@@ -103,7 +103,7 @@ def _read(vault: Vault, names: Iterable[str]) -> dict[str, list[Names | None]]:
 
 
 def _select_current(series: Mapping[str, Sequence[Names | None]]) -> dict[str, Names]:
-    """Return the newest note of each name that is an ID. A merge can append an older one."""
+    """Return each person's newest note by normalized ID. It may not be the last: a merge can append older ones."""
     current = {}
     for name, found in series.items():
         own = [note for note in found if note and note.normalized_id == name]
@@ -113,7 +113,7 @@ def _select_current(series: Mapping[str, Sequence[Names | None]]) -> dict[str, N
 
 
 def _append(vault: Vault, additions: Mapping[str, Sequence[Names]]) -> None:
-    """Add these notes to the series of each name. One round adds one note to each series."""
+    """Append these notes to each name's series, in bulk writes of at most one note per series."""
     for position in range(max(map(len, additions.values()), default=0)):
         contents = {name: _encode(added[position]) for name, added in additions.items() if position < len(added)}
         numbered.add(vault, _build_path, contents)

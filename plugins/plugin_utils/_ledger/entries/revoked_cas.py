@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Store the notes about tainted CAs.
+"""Store the notes about compromised CAs.
 
 A taint notes that a CA's certificate was revoked for compromise. The index leads from key identifiers to the keys of
 the CAs that a ban or a taint may concern. certificate_standing.py evaluates both.

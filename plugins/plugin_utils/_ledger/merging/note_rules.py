@@ -36,7 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 
 def add(both: Comparison, _kind: Kind, differing: Sequence[str]) -> Iterator[Outcome]:
-    """Restore the single objects whose names are free, except dismissed bans."""
+    """Restore the unnumbered objects whose paths are unused in the vault, except dismissed bans."""
     taken = both.vault.exists(differing).union(path for path in differing if path in both.dismissed)
     yield Omission(sorted(taken), Reason.SUPERSEDED)
     missing = [path for path in differing if path not in taken]
@@ -45,17 +45,17 @@ def add(both: Comparison, _kind: Kind, differing: Sequence[str]) -> Iterator[Out
 
 
 def name_unfinished(both: Comparison, _kind: Kind, differing: Sequence[str]) -> Iterator[Outcome]:
-    """Name requests, letters and waiting periods."""
+    """Report recovery requests, letters and waiting periods as not restored: the operator must repeat them."""
     yield Omission([path for path in differing if path not in both.carried], Reason.REPEAT)
 
 
 def name_local(_both: Comparison, _kind: Kind, differing: Sequence[str]) -> Iterator[Outcome]:
-    """Name the objects that describe only the copy."""
+    """Report the objects that describe only the copy as not restored."""
     yield Omission(differing, Reason.LOCAL)
 
 
 def unite(both: Comparison, kind: Kind, differing: Sequence[str]) -> Iterator[Outcome]:
-    """Append the notes that the vault's series has under no number."""
+    """Append each of the copy's notes to the vault's series, unless that has a note with the same content."""
     series, _first = kind.split(differing[0])
     stored = {canonical.hash_bytes(content) for _path, content in numbered.walk(both.vault, partial(kind.join, series))}
     for path, content in paging.read_each(both.copy, differing):
@@ -64,7 +64,7 @@ def unite(both: Comparison, kind: Kind, differing: Sequence[str]) -> Iterator[Ou
 
 
 def keep_latest(both: Comparison, _kind: Kind, differing: Sequence[str]) -> Iterator[Outcome]:
-    """Continue the vault's series, unless it has diverged."""
+    """Append the copy's later notes to the vault's series, unless the two series have diverged."""
     if _has_diverged(both, differing):
         yield Omission(differing, Reason.SUPERSEDED)
     else:
@@ -98,7 +98,7 @@ def merge_journal(both: Comparison, kind: Kind, differing: Sequence[str]) -> Ite
 
 
 def merge_locations(both: Comparison, kind: Kind, differing: Sequence[str]) -> Iterator[Outcome]:
-    """Expect the copy's keys on a host, except where the vault has since noted the location or the key."""
+    """Restore the copy's key locations for a host, unless the vault has a later note on that location or key."""
     series, first = kind.split(differing[0])
     host_digest = series.split("/")[1]
     if _is_retired_since(both, host_digest):

@@ -116,7 +116,7 @@ def merge_holds(both: Comparison, _kind: Kind, differing: Sequence[str]) -> Iter
 
 
 def _identify(hold: decisions.Hold) -> tuple[str, str, str]:
-    """Return what identifies a hold or a release under any number."""
+    """Return the identity of a legal hold or its release, regardless of its number in the series."""
     return hold["reason"], hold["decision_id"], hold["created"]
 
 
