@@ -6,6 +6,7 @@
 
 - ``_execute_module`` runs a module on a host. It has no public equivalent, and every action plugin uses it.
 - ``_shared_loader_obj`` loads another action for a copy of the task, as Ansible's ``template`` does for ``copy``.
+  Its ``_discovered_interpreter`` and that value's key are the fact that saves later tasks the discovery.
 - ``_parse_returned_data`` parses the module's output. Ansible then acts on it (it registers secrets, displays warnings
   and sets facts), so the output is sanitized first.
 - ``_configure_module`` embeds the options in the module. They are masked afterwards, because ``ANSIBLE_DEBUG`` prints
@@ -114,6 +115,8 @@ class ModuleRunner(ActionBase):
     _filtered: list[list[str]]
     #: The last module output as the host has sent it.
     _raw_output: Mapping[str, Any]
+    #: The fact with the host's Python, if Ansible had to discover that for ``run_action``.
+    _interpreter_facts: Mapping[str, str] | None = None
     #: Shared by all actions that run within one task.
     _host_process: host_process.HostProcess | None = None
     #: The module that ``run_module`` is running, if that process may run it.
@@ -206,6 +209,8 @@ class ModuleRunner(ActionBase):
             raise
         except AnsibleError as error:
             return {"failed": True, "msg": str(error)}
+        if action._discovered_interpreter_key:
+            self._interpreter_facts = {action._discovered_interpreter_key: action._discovered_interpreter}
         result["warnings"] = [_get_warning_text(warning) for warning in result.get("warnings") or ()]
         return result
 
@@ -401,6 +406,11 @@ class ModuleRunner(ActionBase):
                 ended = execute(f"{cmd} {shlex.join(process.arguments)}", in_data=process.program)
                 if not process.has_failed_to_start:  # become has failed, and a second attempt could lock the account
                     return ended
+                if process.has_timed_out:
+                    self._warn(
+                        "A host's Python did not answer in time, so each step starts it again. If that recurs, set "
+                        f"{REUSE_PROCESS}: false for the host to avoid the wait"
+                    )
         output = process.run(step)
         if output is None:
             return execute(cmd, *args, **kwargs)

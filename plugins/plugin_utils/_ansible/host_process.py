@@ -76,19 +76,21 @@ class HostProcess:
     To start it, run the host's Python with ``arguments``, and pass the SSH client to ``attach``.
 
     Attributes:
-        program: The text that Python then reads.
         has_failed_to_start: Whether the latest client has run no such process.
+        has_timed_out: Whether that became clear only after a long wait.
     """
 
     def __init__(self) -> None:
         self._marker = f"\nkeyops-ready-{secrets.token_hex(16)}\n".encode()
         self.has_failed_to_start = False
+        self.has_timed_out = False
         self._pipes: _Pipes | None = None
         self._sent_modules: set[str] = set()
         self._sent_files: set[str] = set()
 
     @property
     def program(self) -> bytes:
+        """The text that Python reads first."""
         return Path(_step_server.__file__).read_bytes() + f"\nserve({self._marker!r})\n".encode()
 
     @property
@@ -114,8 +116,10 @@ class HostProcess:
         self._pipes = _Pipes(client)
         self._sent_modules.clear()
         self._sent_files.clear()
-        self.has_failed_to_start = not self._pipes.exchange(self.program, self._marker, _START_TIMEOUT)
+        deadline = time.monotonic() + _START_TIMEOUT
+        self.has_failed_to_start = not self._pipes.exchange(self.program, self._marker, deadline)
         if self.has_failed_to_start:
+            self.has_timed_out = time.monotonic() >= deadline
             self._pipes.close()
             self._pipes = None
         else:
@@ -180,9 +184,15 @@ class _Pipes:
             pipe.close()
         self._events.register(self._stderr, selectors.EVENT_READ)
 
-    def exchange(self, message: bytes, marker: bytes, timeout: float | None = None) -> bool:
+    def exchange(self, message: bytes, marker: bytes, deadline: float | None = None) -> bool:
         """Send a message, and read output until the marker. Return False if the output or the time ends first."""
-        deadline = None if timeout is None else time.monotonic() + timeout
+        try:
+            return self._exchange(message, marker, deadline)
+        except BaseException:  # the task's timeout or an interrupt, which must not wait for the step
+            self._client.kill()
+            raise
+
+    def _exchange(self, message: bytes, marker: bytes, deadline: float | None) -> bool:
         unsent = memoryview(message)
         self._events.register(self._stdin, selectors.EVENT_WRITE)
         searched = 0

@@ -77,4 +77,6 @@ class StepAction(CallingAction):
 
     def work(self, play: PlayAccess, options: dict[str, Any]) -> TaskResult:
         result = routine.advance(self.routine_class, play, options)
+        if self._interpreter_facts:
+            result["ansible_facts"] = {**result.get("ansible_facts", {}), **self._interpreter_facts}
         return {**result, "is_resumed": True} if options.get("resumes") else result

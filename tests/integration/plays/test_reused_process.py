@@ -60,6 +60,7 @@ class Site:
         playbook = self.controller.folder / "play.json"
         playbook.write_text(json.dumps([{"hosts": list(hosts), "gather_facts": False, "tasks": [step]}]))
         connection = {
+            "ansible_user": "ops",
             "ansible_host": self.fleet.address("host1"),
             "ansible_ssh_common_args": f"-F {self.fleet.folder}/ssh_config",
             "ansible_python_interpreter": "/usr/bin/python3",
@@ -157,6 +158,16 @@ def test_a_dropped_connection_ends_the_process_and_the_next_run_finishes(site):
 def test_a_step_is_repeated_if_ansible_may_reconnect(site):
     site.drop_connection_in_a_step(ansible_ssh_retries=1)
     site.verify()
+
+
+def test_a_role_keeps_the_interpreter_that_it_has_discovered(site, tmp_path):
+    keys = [{"key": f"{site.directory}/sign.key", "usage": "signature", "algorithm": "ec-p256"}]
+    variables = {"keyops_keys": keys, "keyops_state_dir": site.directory, "ansible_python_interpreter": "auto_silent"}
+    show = {"debug": {"msg": "Found {{ ansible_facts.discovered_interpreter_python }}"}}
+    play = {"hosts": "host1", "gather_facts": False, "roles": ["keyops.lifecycle.provision"], "tasks": [show]}
+    (tmp_path / "play.json").write_text(json.dumps([play]))
+    site.controller.write_inventory({}, {"host1": variables})
+    assert "Found /usr/bin/python3" in site.controller.play(tmp_path / "play.json")
 
 
 @pytest.mark.full

@@ -11,6 +11,7 @@ import secrets
 from collections import defaultdict
 from typing import Any
 
+from ansible import release
 from leak_hunt import key_numbers
 from leak_hunt.world import World, passphrase
 
@@ -81,6 +82,10 @@ def _roles(world: World, variables: dict) -> list[dict]:
     tasks = []
     for number, name in enumerate(("role text", "role mistyped", "role undefined")):
         text = world.new_passphrase(f"bad input, {name}", world.base / "bad.yml")
+        if name == "role undefined" and release.__version__.startswith(("2.16.", "2.17.", "2.18.")):
+            # These print the whole variable of a failing template, so it must have no literal (docs/threat-model.md).
+            variables["bad_role_passphrase"] = text
+            text = "{{ bad_role_passphrase }}"
         variables[f"bad_role_{number}"] = [
             [f"key=/a passphrase={text}"],
             [_key(passphrse=text)],

@@ -193,6 +193,7 @@ def _build_approval_task(host: story.Machine, agent: story.Agent) -> dict:
     if agent.wraps:
         kinds.append("wrapping")
     keys = {f"{kind}_key": str(agent.folder / f"{kind}.key") for kind in kinds}
-    return task(
+    approval = task(
         "recovery_approval", request_id="{{ asked.request_id }}", expected_owner=host.name, agent=agent.name, **keys
     )
+    return {**approval, "vars": {"ansible_connection": "local"}}

@@ -129,6 +129,20 @@ def test_the_process_exits_at_the_end_of_its_input():
     assert client.returncode == 0
 
 
+def test_an_interrupted_task_does_not_wait_for_its_step(monkeypatch):
+    def interrupt(*_arguments):
+        raise KeyboardInterrupt
+
+    process = HostProcess()
+    client = start_client(sys.executable, "-S", *process.arguments)
+    process.attach(client)
+    monkeypatch.setattr(host_process._Pipes, "_read", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        process.run(build_step(""))
+    process.stop()
+    assert client.returncode == -signal.SIGKILL
+
+
 @pytest.mark.parametrize("script", ["echo cause >&2", "cat >/dev/null; echo cause >&2"])
 def test_a_client_without_the_process_keeps_its_error_messages(script, monkeypatch):
     monkeypatch.setattr(host_process, "_START_TIMEOUT", 0.1)
@@ -136,6 +150,7 @@ def test_a_client_without_the_process_keeps_its_error_messages(script, monkeypat
     client = start_client("sh", "-c", script)
     process.attach(client)
     assert process.has_failed_to_start and not process.is_running
+    assert process.has_timed_out or not script.startswith("cat")
     assert client.communicate()[1] == b"cause\n"
 
 
