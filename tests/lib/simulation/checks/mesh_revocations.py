@@ -51,6 +51,9 @@ def check_theft_reaches_members(step: Transition) -> Iterator[str]:
         for tier, key, issuer in zip(_TIERS, keys, [*keys[1:], keys[-1]]):
             if key not in reported or not _can_sign(step, step.before, issuer):
                 continue
+            if _awaits_replacement(step, key):
+                require(not step.outcome.succeeded, "mesh: theft ignored in silence", key.name)
+                continue
             for server in members:
                 if has_mismatched_certificate(step, server):
                     is_named = f"{server.items[MEMBER_KEY]['key']}: its services cannot load" in step.outcome.screen
@@ -59,6 +62,14 @@ def check_theft_reaches_members(step: Transition) -> Iterator[str]:
                 error = find_error(step, step.after, server, chain)
                 require(error, "mesh: theft ignored", f"{server.name} accepts the stolen {tier} key {key.name}")
                 yield f"mesh: a compromise that {'succeeds' if step.outcome.succeeded else 'fails'} reaches a member"
+
+
+def _awaits_replacement(step: Transition, key: Key) -> bool:
+    """Return whether a reachable host still uses a key, so that its revocation waits (docs/reference/compromise.md)."""
+    for host in step.world.list_all_hosts():
+        if host.is_reachable and any(step.after.find_key(item["key"]) is key for item in host.items.values()):
+            return "Fix what prevented the rotation" in step.outcome.message
+    return False
 
 
 def check_revoked_peers_stay_rejected(step: Transition) -> Iterator[str]:

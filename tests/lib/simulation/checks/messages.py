@@ -109,6 +109,11 @@ def is_in_mistyped_vault(step: Transition, key: Key, agents: Collection[Agent]) 
     return step.is_mistyped and VaultContents(step.world.mistyped_vault_path).can_open(key.key_id, agents)
 
 
+def is_banned_in_mistyped_vault(step: Transition, key: Key) -> bool:
+    """Return whether a run with a typing error has used another vault, which bans a key."""
+    return step.is_mistyped and VaultContents(step.world.mistyped_vault_path).has(f"freezes/ban/{key.key_id}")
+
+
 class StatusCheck:
     """Require that the status says "recoverable" exactly when recovery succeeds.
 

@@ -9,6 +9,8 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 
+from cryptography import x509
+
 from simulation.hosts import Host
 from simulation.player.runs import Run
 from simulation.remedies import hosts, incidents, people
@@ -30,6 +32,9 @@ def read_variables(remedy: dict) -> dict:
     if "keyops_request_keys" in variables:
         variables["keyops_request_keys"] = json.loads(variables["keyops_request_keys"])
     return {name: _VALUES.get(str(value), value) for name, value in variables.items()}
+
+
+_SET_SUBJECT = "Set request.subject to "
 
 
 @action
@@ -152,6 +157,8 @@ def repeat(simulation: Simulation, remedy: dict, failed: Run) -> None:
 @action
 def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Give up a procedure for a host, a freeze or a key that no longer exists. A typing error lasts for one run."""
+    if remedy["text"].startswith(_SET_SUBJECT):
+        _keep_root_subject(simulation, remedy["text"].removeprefix(_SET_SUBJECT))
     name = failed.variables.get("keyops_host") or failed.variables.get("keyops_compromised_host")
     is_host_gone = name and not all(map(simulation.world.find_host, name.split(",")))
     key_id = failed.variables.get("keyops_unfreeze")
@@ -159,3 +166,12 @@ def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
     is_key_gone = "leave it out" in remedy["text"] and incidents.has_left_no_trace(simulation, failed)
     if is_host_gone or is_freeze_gone or is_key_gone:
         simulation.unfinished = {subject: run for subject, run in simulation.unfinished.items() if run != failed}
+
+
+def _keep_root_subject(simulation: Simulation, subject: str) -> None:
+    """Declare the subject of a root that was generated while its name was mistyped."""
+    for host in simulation.world.list_all_hosts():
+        for item in host.items.values():
+            content = simulation.state.files.get(item.get("certificate")) if item.get("purpose") == "ca" else None
+            if content and x509.load_pem_x509_certificate(content).subject.rfc4514_string() == subject:
+                item["request"] = {**item.get("request", {}), "subject": subject}
