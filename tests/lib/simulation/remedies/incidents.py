@@ -100,7 +100,8 @@ def _list_irrevocable_serials(simulation: Simulation, key: Key) -> list[str]:
     serials = []
     for serial, certificate in key.certificates.items():
         issuer = None if pki.is_self_issued(certificate) else simulation.ledger.find_issuer(certificate)
-        if issuer and not simulation.state.is_on_a_host(issuer):
+        has_expired = certificate.not_valid_after_utc <= simulation.world.clock.now()
+        if issuer and not has_expired and not simulation.state.is_on_a_host(issuer):
             serials.append(f"{serial:x}")
     return serials
 
