@@ -35,8 +35,8 @@ from types import CodeType, ModuleType
 
 #: Each message from the controller begins with its length, in this many bytes.
 LENGTH_BYTES = 8
-#: A connection can break without notice. The controller starts another process if it was only slow.
-_MAX_IDLE_SECONDS = 300
+#: A connection or a controller can die without notice. A controller that was only slow starts another process.
+_MAX_IDLE_SECONDS = 60
 _BYTECODE_HEADER_BYTES = 16
 _ERRORS = "ansible_collections.keyops.lifecycle.plugins.module_utils._errors"
 _STDIN = 0

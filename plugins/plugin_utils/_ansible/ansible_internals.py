@@ -402,15 +402,9 @@ class ModuleRunner(ActionBase):
             return execute(cmd, *args, **kwargs)
 
         if not process.is_running:
-            with _lend_ssh_client(self._connection, process):
-                ended = execute(f"{cmd} {shlex.join(process.arguments)}", in_data=process.program)
-                if not process.has_failed_to_start:  # become has failed, and a second attempt could lock the account
-                    return ended
-                if process.has_timed_out:
-                    self._warn(
-                        "A host's Python did not answer in time, so each step starts it again. If that recurs, set "
-                        f"{REUSE_PROCESS}: false for the host to avoid the wait"
-                    )
+            refusal = self._start_process(process, cmd)
+            if refusal is not None:  # a second attempt could lock the account
+                return refusal
         output = process.run(step)
         if output is None:
             return execute(cmd, *args, **kwargs)
@@ -422,6 +416,20 @@ class ModuleRunner(ActionBase):
             return execute(cmd, *args, **kwargs)
         reason = escape_controls(stderr.strip().rpartition("\n")[2])
         raise AnsibleConnectionFailure(f"The SSH connection was lost during a step; run again. {reason}".strip())
+
+    def _start_process(self, process: host_process.HostProcess, python: str) -> Mapping[str, Any] | None:
+        """Try to start the process with the command of the host's Python. Return its output if become has failed."""
+        command = f"{python} {shlex.join(process.arguments)}"
+        with _lend_ssh_client(self._connection, process):
+            output: Mapping[str, Any] = super()._low_level_execute_command(command, in_data=process.program)
+            if not process.has_failed_to_start:
+                return output
+        if process.has_timed_out:
+            self._warn(
+                "A host's Python did not answer in time, so each step starts it again. If that recurs, set "
+                f"{REUSE_PROCESS}: false for the host to avoid the wait"
+            )
+        return None
 
     def _is_pipelining_enabled(self, module_style: str, wrap_async: bool = False) -> bool:
         """Force pipelining for Python modules, whatever the user has configured."""

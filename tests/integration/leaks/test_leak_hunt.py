@@ -214,9 +214,12 @@ def test_no_message_about_bad_input_repeats_it(hunted: Hunted) -> None:
 
 def test_short_passphrases_destroy_nothing_and_show_nowhere(hunted: Hunted) -> None:
     short, world = hunted.short, hunted.world
+    any_passphrase = "|".join([*short.passphrases.values(), short.requester])
     for task in ("Short look", "Short archive", "Short recovery"):
         (result,) = world.results(task)
-        assert [row["key_id"] for row in result["results"]] == list(short.key_ids.values()), task
+        for row, key_id in zip(result["results"], short.key_ids.values(), strict=True):
+            # ansible-core 2.22 itself masks the passphrases in what callbacks get (docs/reference/supported.md).
+            assert re.fullmatch(row["key_id"].replace("$REDACTED$", f"({any_passphrase})"), key_id), task
         assert "****" not in json.dumps(result)
         invocation = result.pop("invocation")["module_args"]
         assert "VALUE_SPECIFIED" not in json.dumps(result), task
