@@ -122,7 +122,7 @@ def serve(marker: bytes) -> None:
             new_code = pipe.read()
         status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
         if status != 0:  # 3
-            sys.exit(status if status > 0 else 128 - status)  # a shell reports a signal in this way
+            raise SystemExit(status if status > 0 else 128 - status)  # a shell reports a signal in this way
         _report(marker)
         importer.compiled = marshal.loads(new_code) if new_code else {}  # noqa: S302
 
@@ -170,6 +170,6 @@ def _read_exactly(length: int) -> bytes:
     while len(content) < length:
         chunk = os.read(_STDIN, length - len(content))
         if not chunk:
-            sys.exit(0)
+            raise SystemExit(0)
         content += chunk
     return bytes(content)
