@@ -36,7 +36,8 @@ def _cases(secret: dict[str, Any], key_id: str) -> dict[str, tuple[str, dict]]:
         "mistyped": ("private_key", {"keys": [_key(passphrse=secret["mistyped"])]}),
         "one level up": ("private_key", {"keys": [_key()], "passphrase": secret["one level up"]}),
         "key=value": ("private_key", {"keys": [f"key=/a passphrase={secret['key=value']}"]}),
-        "JSON": ("private_key", {"keys": json.dumps([_key(passphrase=secret["JSON"])])}),
+        # Without the space, ansible-core 2.16 would turn the text into a valid list.
+        "JSON": ("private_key", {"keys": " " + json.dumps([_key(passphrase=secret["JSON"])])}),
         "no list": ("private_key", {"keys": secret["no list"]}),
         "bad choice": ("private_key", {"keys": [_key(algorithm="rsa-1", passphrase=secret["bad choice"])]}),
         "PIN": ("private_key", {"keys": [_key(key=f"pkcs11:token=a?pin-value={secret['PIN']}")]}),
