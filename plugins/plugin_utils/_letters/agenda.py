@@ -10,7 +10,7 @@ The result lists the letters that are due and the work of the controller. Nothin
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 
@@ -218,6 +218,7 @@ class _AgendaBuilder:
         blocked_ids = {key_id for group in blocked for key_id, _number, _name in group.group_refs}
         if blocked_problems:
             self.agenda.problems += self._describe_keys_with_only_old_shares()
+            self.agenda.problems += self._describe_keys_left_to_other_groups(blocked, unfrozen_ids)
             self.agenda.problems += self._describe_absent_volumes(blocked_ids - unused_ids)
         self.agenda.notes = unlisted_notes + self._describe_written_off() + self._describe_condemned()
         self._blocked_unfrozen = blocked_ids & unfrozen_ids
@@ -347,16 +348,37 @@ class _AgendaBuilder:
             numbers = {route.revision.number for route in self._survey.keys[key_id].routes if route.can_reach_quorum}
             if numbers and numbers.isdisjoint(revision.number for revision in in_use):
                 key_ids.append(key_id)
+        return self._advise_archiving_again("the shares from before a change of agents", key_ids)
+
+    def _describe_keys_left_to_other_groups(
+        self, blocked: Sequence[change_plan.OutdatedGroup], exempt_ids: set[str]
+    ) -> list[str]:
+        """Return a list with one message if only another group can recover some keys of a blocked group, else none.
+
+        The status lists these keys as recoverable, so nothing else tells the operator which they are.
+        """
+        key_ids = set()
+        for difference in blocked:
+            for key_id, _number, group_name in difference.group_refs:
+                status = self._survey.keys[key_id]
+                in_use = {revision.number for revision in self._in_use[key_id]}
+                routes = [route for route in status.routes if route.revision.number in in_use]
+                able_groups = {route.group.name for route in routes if route.can_reach_quorum}
+                if able_groups and group_name not in able_groups and not status.key.disk_record:
+                    key_ids.add(key_id)
+        return self._advise_archiving_again("another group", key_ids - exempt_ids)
+
+    def _advise_archiving_again(self, means: str, key_ids: Collection[str]) -> list[str]:
+        """Return a list with one message that names the oldest of these keys, which only ``means`` can recover."""
         if not key_ids:
             return []
 
         remedy = "Do not write these off: recover those that are on no host, and archive them again."
-        key_ids.sort(key=lambda key_id: self._valid[key_id][0].created)
-        named_ids = key_ids[:_MAX_NAMED_KEYS]
+        oldest_first = sorted(key_ids, key=lambda key_id: (self._valid[key_id][0].created, key_id))
+        named_ids = oldest_first[:_MAX_NAMED_KEYS]
         for key_id in named_ids:
             offer(remedy, "archive_again", key_id=key_id)
-        fact = f"Only the shares from before a change of agents can recover {format_key_count(len(key_ids))}"
-        return [f"{fact}, such as {', '.join(named_ids)}. {remedy}"]
+        return [f"Only {means} can recover {format_key_count(len(key_ids))}, such as {', '.join(named_ids)}. {remedy}"]
 
     def _add_next_round(self, change: change_plan.AgentChange) -> None:
         """Add the next letters (task files for recovery agents) of a change of agents to the to-do list.

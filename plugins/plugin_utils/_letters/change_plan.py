@@ -300,7 +300,7 @@ def plan_changes(differences: Sequence[OutdatedGroup], roster: Roster) -> tuple[
 
         changes += planned
         if not planned and not difference.is_archived_again:
-            problems.append(_explain_blocked(difference, lost_ids, roster))
+            problems.append(_explain_blocked(difference, lost_ids))
     return changes, problems
 
 
@@ -318,7 +318,7 @@ def _collect_lost_ids(differences: Sequence[OutdatedGroup], roster: Roster) -> s
     return lost_ids
 
 
-def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str], roster: Roster) -> str:
+def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str]) -> str:
     """Return a message that explains why lost agents prevent the change of a recovery group, with the remedy."""
     fact = f"{difference.group.name}: {len(difference.group_refs)} record(s) cannot be changed"
     lost_members = [agent.name for agent in difference.desired.group.agents if agent.agent_id in lost_ids]
@@ -328,10 +328,7 @@ def _explain_blocked(difference: OutdatedGroup, lost_ids: Set[str], roster: Rost
 
     replace = offer("Replace lost agents in the inventory", "replace_agent")
     archive = offer("run the playbook archive for keys that are still on their hosts", "run", playbook="archive")
-    write_off = offer("Write off the others with keyops_write_off and keyops_reason.", "write_off")
-    if roster.group_names - {difference.group.name}:  # a key that can be recovered cannot be written off
-        recover = offer("If another group can recover a key, recover it and archive it again.", "archive_again")
-        write_off = f"{recover} {write_off}"
+    write_off = offer("Write off those that nobody can recover, with keyops_write_off and keyops_reason.", "write_off")
     cause = "too many of their agents are lost or have failed a proof"
     return f"{fact}, because {cause}. {replace}, and {archive}. {advise_declaring()} {write_off}"
 

@@ -257,16 +257,6 @@ def list_keys_for_former_agents(simulation: Simulation) -> list[Key]:
     return [key for key in keys if simulation.state.vault.can_open(key.key_id, able)]
 
 
-def list_keys_left_to_escrow(simulation: Simulation) -> list[Key]:
-    """Return the keys that only the escrow agency can still recover. The status passes them, but not ``agents``."""
-    office = simulation.world.office
-    agency = [office.agents[name] for name in office.escrow_members]
-    vault = simulation.state.vault
-    keys = [key for key in simulation.list_archived_keys() if vault.can_open(key.key_id, agency)]
-    able = [agent for agent in office.agents.values() if agent.has_keys and agent not in agency]
-    return [key for key in keys if not key.disk_key and not vault.can_open(key.key_id, able)]
-
-
 def _list_unrecoverable(simulation: Simulation) -> list[tuple[Key, dict]]:
     """Return the keys for which the status fails, each with its row."""
     rows = drill.read_status(simulation.world)

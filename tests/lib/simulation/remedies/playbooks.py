@@ -84,11 +84,11 @@ def verify_archive(simulation: Simulation, remedy: dict, _failed: Run) -> None:
 
 @action
 def archive_again(simulation: Simulation, remedy: dict, failed: Run) -> None:
-    """Recover the named key, or else each that needs former or escrow agents, unless a host has it. Archive it."""
+    """Recover the named key, or else each that needs former agents, unless a host has it. Archive it."""
     if "key_id" in remedy:
         wanted = [simulation.ledger.keys[remedy["key_id"]]]
     else:
-        wanted = people.list_keys_for_former_agents(simulation) + people.list_keys_left_to_escrow(simulation)
+        wanted = people.list_keys_for_former_agents(simulation)
 
     host = next(host for host in simulation.world.hosts if not host.is_out_of_service)
     for key in wanted:
