@@ -503,15 +503,22 @@ def _build_not_wrappable_refusal(
 def _explain_sealing_again(decision: ArchiveDecision, latest: Record, spec: ArchiveSpec) -> str:
     """Return the remedy for an outdated archive of a key whose token cannot wrap any key."""
     if latest.key_owner != spec.key_owner:
-        return f"generate a new key. To keep this one, set key_owner: {latest.key_owner}."
-    selection = {
-        "keyops_request_keys": [{"key_id": latest.key_id, "key": decision.row["key"]}],
-        "keyops_key_owner": latest.key_owner,
-    }
+        text = f"set key_owner: {latest.key_owner}"
+        keep = offer(text, "set_option", key=decision.row["key"], option="key_owner", value=latest.key_owner)
+        return f"generate a new key. To keep this one, {keep}."
+    items = [{"key_id": latest.key_id, "key": decision.row["key"]}]
+    selection = {"keyops_request_keys": items, "keyops_key_owner": latest.key_owner}
+    recover = offer(
+        "recover it in place",
+        "recover",
+        keyops_host=spec.host,
+        keyops_reason="REASON",
+        keyops_key_owner=latest.key_owner,
+        keyops_request_keys=json.dumps(items),
+    )
     return (
-        "recover it in place: with through_memory: true in its item, run the playbook request with "
-        f"keyops_host, keyops_reason and -e {shlex.quote(json.dumps(selection))}, and after the approvals recover and "
-        "archive"
+        f"{recover}: with through_memory: true in its item, run the playbook request with keyops_host, "
+        f"keyops_reason and -e {shlex.quote(json.dumps(selection))}, and after the approvals recover and archive"
     )
 
 
