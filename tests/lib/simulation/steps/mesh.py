@@ -151,6 +151,8 @@ def move_mesh_ca(simulation: Simulation, choices: Choices) -> None:
     ca = _choose_ca(simulation, choices)
     files = choices.one("files", ["first", "later", "on_request"])
     manner = Manner.choose(choices)
+    if ca == simulation.world.mesh.root and files != "first" and not _has_declared_name(simulation, ca):
+        raise NotApplicable("an item with another name and another location declares another root")
     _count(simulation, ca, f"moved {'after' if files == 'first' else 'before'} its files")
 
     mesh = simulation.world.mesh
@@ -211,6 +213,13 @@ def _choose_ca(simulation: Simulation, choices: Choices) -> DeclaredCa:
 
 def _read_certificate(simulation: Simulation, ca: DeclaredCa) -> x509.Certificate:
     return x509.load_pem_x509_certificate(simulation.state.files[ca.item["certificate"]])
+
+
+def _has_declared_name(simulation: Simulation, ca: DeclaredCa) -> bool:
+    """Return whether a CA's certificate has the name in its item, and not a mistyped one."""
+    name = ca.item["names"][0].format(key_id=_get_key(simulation, ca.item).key_id[:16])
+    declared = ca.item.get("request", {}).get("subject", f"CN={name}")
+    return _read_certificate(simulation, ca).subject.rfc4514_string() == declared
 
 
 def _choose_down_host(simulation: Simulation, choices: Choices) -> Host | None:
