@@ -122,7 +122,7 @@ class ActionModule(LifecycleAction):
         params = task.params
         named = [*params["key_ids"], *params["compromised"]]
         is_selected = any(item.key in params["only"] for item in self._declared)
-        if is_selected or not absent_cas.may_stay_absent(task.vault, task.host, named=named):
+        if is_selected or not absent_cas.may_host_stay_absent(task.vault, task.host, task.is_offline, named):
             message = f"{str(error).rstrip()}. {absent_cas.NEEDED}, and repeat this command"
             raise HostUnreachable(message) from None
         task.show(f"{task.host} is unreachable and skipped, because its CA is offline.")

@@ -21,6 +21,7 @@ def excuse(
     scans: Mapping[str, Any],
     vault: Vault | None,
     is_offline_host: Callable[[str], bool],
+    is_offline: Callable[[str, str], bool],
 ) -> Evaluation:
     """Return the evaluation with those notes. ``scans`` has the results of the hosts' tasks."""
     findings = []
@@ -28,7 +29,7 @@ def excuse(
     for finding in evaluation.findings:
         host = finding.host
         is_absent = finding.kind is finding_kinds.HOST_NOT_AUDITED and absent_cas.is_unreachable(scans.get(host))
-        if is_absent and is_offline_host(host) and absent_cas.may_stay_absent(vault, host):
+        if is_absent and is_offline_host(host) and absent_cas.may_host_stay_absent(vault, host, is_offline):
             notes.append(f"{host}, whose CA is offline: {finding.detail}")
         else:
             findings.append(finding)

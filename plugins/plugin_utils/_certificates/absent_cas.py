@@ -11,7 +11,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -148,19 +148,37 @@ def describe_need(copy: CaCopy, inventory: Sequence[str]) -> str:
     )
 
 
-def may_stay_absent(vault: Vault | None, host: str, key: str | None = None, named: Collection[str] = ()) -> bool:
-    """Return whether the vault has no reason to need a host's offline CAs, or the one at ``key``.
+def may_stay_absent(vault: Vault | None, host: str, key: str, named: Collection[str] = ()) -> bool:
+    """Return whether the vault has no reason to need an offline CA's key. Another task reports an expired CRL.
 
     Args:
         named: The IDs of the keys that the run is asked to replace, or their first digits.
     """
     if vault is None:
         return not named
-    certificates = observed_standing.list_certificates(vault, host, key)
-    # For a single key, the task that renews the CRL reports its expiry.
-    copies = known_cas.list_on_host(vault, host) if key is None else []
-    if any(map(has_expired, copies)) or any(times.parse(found.not_after) <= times.now() for found in certificates):
+    certificate = observed_standing.find_key(vault, host, key).certificate
+    if certificate is None:
+        return True
+    if times.parse(certificate.not_after) <= times.now() or certificate.key_id.startswith(tuple(named)):
         return False
-    key_ids = {certificate.key_id for certificate in certificates}
-    is_named = any(key_id.startswith(tuple(named)) for key_id in key_ids)
-    return not is_named and not standing.find_banned(vault, key_ids)
+    return not standing.find_banned(vault, [certificate.key_id])
+
+
+def may_host_stay_absent(
+    vault: Vault | None, host: str, is_offline: Callable[[str, str], bool], named: Collection[str] = ()
+) -> bool:
+    """Return whether the vault has no reason to need any of a host's offline CAs.
+
+    A CA that the inventory has dropped does not count, because no run would renew it.
+
+    Args:
+        is_offline: Returns whether the inventory declares an offline CA with this host and key.
+        named: The IDs of the keys that the run is asked to replace, or their first digits.
+    """
+    if vault is None:
+        return not named
+    copies = [copy for copy in known_cas.list_on_host(vault, host) if is_offline(host, copy.key)]
+    if any(map(has_expired, copies)):
+        return False
+    keys = [key for key in observed_standing.list_locations(vault, host) if is_offline(host, key)]
+    return all(may_stay_absent(vault, host, key, named) for key in keys)

@@ -35,13 +35,9 @@ def find_key(vault: Vault, host: str, location: str) -> ObservedKey:
     return keys.get(location, ObservedKey())
 
 
-def list_certificates(vault: Vault, host: str, location: str | None = None) -> list[Certificate]:
-    """Return the certificates that runs last saw on a host, or only the one at a location."""
-    if location is None:
-        keys = list(observed_keys.read_all(vault, [host])[host].values())
-    else:
-        keys = [find_key(vault, host, location)]
-    return [key.certificate for key in keys if key.certificate]
+def list_locations(vault: Vault, host: str) -> list[str]:
+    """Return the locations of the keys that runs last saw on a host."""
+    return list(observed_keys.read_all(vault, [host])[host])
 
 
 def was_restored(vault: Vault, host: str, digest: str) -> bool:

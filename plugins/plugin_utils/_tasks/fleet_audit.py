@@ -214,7 +214,7 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     elif any(host.volumes and host.volumes.headers for host in hosts):
         disk_messages = ["whether LUKS volumes have a disk key: keyops_vault is not set"]
     evaluation = all_findings.evaluate_fleet(hosts, observed_vault, settings)
-    evaluation = offline_findings.excuse(evaluation, gathered, task.vault, task.is_offline_host)
+    evaluation = offline_findings.excuse(evaluation, gathered, task.vault, task.is_offline_host, task.is_offline)
 
     responses: list[protocol.ResponseRow] = []
     if observed_vault and params["respond"]:

@@ -160,7 +160,8 @@ def _excuse_offline_cas(
     for host, found in copies.items():
         if absent_cas.is_unreachable((task.params["found"] or {}).get(host)) and task.is_offline_host(host):
             proven = proven_keys.list_proven(task.vault, survey.archives, host)
-            if proven and key_ids.isdisjoint(proven) and absent_cas.may_stay_absent(task.vault, host, named=key_ids):
+            has_only_other_keys = bool(proven) and key_ids.isdisjoint(proven)
+            if has_only_other_keys and absent_cas.may_host_stay_absent(task.vault, host, task.is_offline, key_ids):
                 found.problem = None
                 task.warn(f"{host} was not searched for copies, because its CA is offline. Audit it when it is online")
 

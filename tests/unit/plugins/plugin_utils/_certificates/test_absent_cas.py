@@ -52,6 +52,13 @@ def test_a_copy_with_another_cas_crl_is_ignored(tmp_path, vault):
 def test_the_host_is_needed_once_its_crl_has_expired(tmp_path, vault):
     copy = create_copy(tmp_path / "ca")
     ca_copies.record(vault, copy)
-    assert absent_cas.may_stay_absent(vault, "ca1")
+    assert absent_cas.may_host_stay_absent(vault, "ca1", lambda _host, key: key == copy.key)
     ca_copies.record(vault, replace(copy, next_update="2020-01-01T00:00:00Z"))
-    assert not absent_cas.may_stay_absent(vault, "ca1")
+    assert not absent_cas.may_host_stay_absent(vault, "ca1", lambda _host, key: key == copy.key)
+
+
+def test_the_host_is_not_needed_for_a_ca_that_the_inventory_has_dropped(tmp_path, vault):
+    current = create_copy(tmp_path / "ca")
+    ca_copies.record(vault, current)
+    ca_copies.record(vault, replace(create_copy(tmp_path / "dropped"), next_update="2020-01-01T00:00:00Z"))
+    assert absent_cas.may_host_stay_absent(vault, "ca1", lambda _host, key: key == current.key)
