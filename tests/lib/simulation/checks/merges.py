@@ -142,6 +142,8 @@ def _list_ended_secrets(vault: VaultContents, copy: VaultContents) -> set[str]:
         for record in revisions:
             has_ended = f"destroyed/{key_id}" in marks or record["sealed_key"] in retired
             (ended if has_ended else kept).update(_list_secrets(record))
+        if f"destroyed/{key_id}" not in marks:  # a retirement keeps them, and a killed merge may have copied its mark
+            kept.update(f"sealed/{digest}" for digest in copy.list_retired_sealed_keys(key_id))
     return ended - kept
 
 
