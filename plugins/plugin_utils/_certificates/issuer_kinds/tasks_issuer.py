@@ -102,14 +102,15 @@ class TasksIssuer(Issuer):
             return revocation_outcomes.revoke_each(certificates, lambda _certificate: Outcome("unknown"))
 
         own = self.select_noted(map(revocation_outcomes.read_leaf, certificates), vault)
-        revoked = certificate_standing.find_directly_revoked(vault, [Leaf(der) for der in own])
+        # A module's own report does not count: the user's tasks may have failed afterwards, before a CRL was published.
+        revoked = certificate_standing.find_revoked_in_incidents(vault, [Leaf(der).digest for der in own])
         file_problem = self._find_revoke_file_problem()
 
         def classify(certificate: x509.Certificate) -> Outcome:
             der = certificate.public_bytes(serialization.Encoding.DER)
             if der not in own:
                 return Outcome("unknown")
-            if Leaf(der) in revoked:
+            if Leaf(der).digest in revoked:
                 return Outcome("revoked")
             if file_problem:
                 return Outcome("failed", problem=file_problem)

@@ -18,7 +18,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.tasks_issuer import (
     TasksIssuer,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import issuer_notes, reported_revocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
+    issuer_notes,
+    key_notes,
+    reported_revocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
@@ -62,7 +66,8 @@ def test_only_its_own_unrevoked_certificates_wait_for_the_tasks(tmp_path, vault,
     texts = [authority(tmp_path / name).certificate.read_text() for name in ("own", "done", "foreign", "unnoted")]
     own, done, foreign, _unnoted = map(ssl.PEM_cert_to_DER_cert, texts)
     issuer_notes.add(vault, {own: "tasks ca.yml", done: "tasks ca.yml", foreign: "tasks other.yml"})
-    reported_revocations.record(vault, [hashlib.sha256(done).hexdigest()])
+    key_notes.add_revocations(vault, {hashlib.sha256(done).hexdigest(): "issuer"})
+    reported_revocations.record(vault, [hashlib.sha256(own).hexdigest()])  # by a task before one that has failed
 
     result = issuer.revoke(texts, "keyCompromise", IssuerContext(vault, "/", None, check_mode=check_mode))
 
