@@ -119,7 +119,7 @@ def group_by_status(
     if unknown_serials:
         serial = min(unknown_serials)
         mistake = offer(f"no valid certificate of these keys has the serial number {serial}", "correct")
-        raise OptionError(f"revoked_by_hand: {mistake}")
+        raise OptionError(f"revoked_by_hand: {mistake}. Correct it, or omit it if the certificate has expired")
 
     outcomes_by_digest = {outcome.get("digest"): outcome for outcome in outcomes}
     recorded = certificate_standing.find_revoked_in_incidents(
