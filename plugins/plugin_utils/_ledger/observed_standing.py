@@ -18,7 +18,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
-    Certificate,
     ObservedKey,
     ObservedKeys,
 )
