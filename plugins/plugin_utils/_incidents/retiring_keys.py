@@ -125,6 +125,8 @@ def select(found: HostSurvey, host_key_ids: Collection[str], waived: Collection[
     declared_keys: list[ObservedKey] = [key for key in found.keys if key.is_named]
     # A waiver also covers the old keys of an item whose own file is gone.
     declared_keys += [ObservedKey(found.name, path, path=path, is_named=True) for path in waived]
+    absent_paths = [key.path for key in found.absent]
+    items_without_keys = {path: ObservedKey(found.name, path, path=path, is_named=True) for path in absent_paths}
 
     selection = Selection()
     for location in found.locations:
@@ -133,6 +135,8 @@ def select(found: HostSurvey, host_key_ids: Collection[str], waived: Collection[
             if origin is None:
                 selection.staying.append(location.path)
                 continue
+            if location.encrypted and not origin.is_named and location.belongs_to in items_without_keys:
+                origin = items_without_keys[location.belongs_to]  # it still has the passphrase
             selection.to_remove.append(KeyToRemove(location, origin, origin.path in waived))
             # Unlike the search, private_key tries only the passphrase of the key's item.
             if location.encrypted and not origin.is_named:
