@@ -65,7 +65,7 @@ def add_remedy(message: str, error_class: object, params: CaOptions) -> str:
         create = offer("run provision if the CA is new in keyops_keys", "run", playbook="provision")
         remedy = f"Correct the path, restore the file, or {create}. {remedy}"
     elif error_class in KEY_ERRORS and not params.get("offline"):
-        remedy = f"Correct issuer.authority.key, or restore the key. {remedy}"
+        remedy = f"{offer('Correct issuer.authority.key, or restore the key', 'correct')}. {remedy}"
     elif not params.get("offline"):
         remedy = f"Make the CA's host available, and run again. {remedy}"
     return append_sentence(message, remedy)

@@ -314,12 +314,12 @@ class TokenStorage(GeneratingStore):
         self.warnings += vendor_backup.warn_of_new_key(token, spec)
         with key_in_errors(spec.key):
             if memory_draft.is_needed(token, spec):
-                generation_checks.check_label_and_id(token, get_options(spec).uri)
+                generation_checks.check_label_and_id(token, spec)
                 memory_draft.check(token, spec)
                 self.warnings += memory_draft.warn_of_ignored_option(spec)
                 return
             key_pairs.check_token_can_generate(token.token, spec.new_algorithm)
-            generation_checks.check_label_and_id(token, get_options(spec).uri)
+            generation_checks.check_label_and_id(token, spec)
             generation_checks.check_can_archive(token, spec)
             key_pairs.check_single_usage(token.token, spec.new_algorithm, spec.usage, get_options(spec).accept_findings)
             if token.capabilities.can_copy and spec.usage not in NONSIGNING:  # elsewhere, the draft itself is tested

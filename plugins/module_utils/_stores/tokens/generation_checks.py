@@ -23,6 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken, key_in_errors
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import vendor_backup
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import (
     get_options,
@@ -39,7 +41,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
 
 #: The number of attempts to list a token's private keys.
 _MAX_ATTEMPTS = 5
@@ -134,12 +135,13 @@ def warn_without_pss(token: OpenToken, spec: KeySpec, key: ExistingKey) -> list[
     ]
 
 
-def check_label_and_id(token: OpenToken, uri: TokenUri) -> None:
+def check_label_and_id(token: OpenToken, spec: KeySpec) -> None:
     """Raise KeyExists unless a new key may have the label and the ID in the URI.
 
     Raises:
         OptionError: The URI has no label, or a label or ID that the token does not accept.
     """
+    uri = get_options(spec).uri
     if uri.label is None:
         raise OptionError(
             f"key: no private key has this id; {objects.describe_private_keys(token.objects)}. Name one of these, "
@@ -156,7 +158,9 @@ def check_label_and_id(token: OpenToken, uri: TokenUri) -> None:
     if uri.object_id is None:
         return
     if token.list_private_keys(uri.label):
-        raise KeyExists("a key with a given id cannot be replaced, since both would have it; give another id=")
+        by_name = str(KeyLocation.parse(spec.key).kind.locate_by_name(spec.key))
+        remedy = offer("remove id= from its URI", "set_option", key=spec.key, option="key", value=by_name)
+        raise KeyExists(f"a key with a given id cannot be replaced, since both would have it; {remedy}")
     for other in (*token.objects, *token.unproven_keys):
         if other.object_id == uri.object_id.hex() and other.kind.endswith("_key"):
             raise KeyExists(f"the id belongs to the object {other.label!r} on the token; give another")
