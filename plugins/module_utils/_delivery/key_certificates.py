@@ -63,3 +63,12 @@ def describe_certificate(certificate: bytes) -> str:
     """Return a DER certificate's subject and serial number, for a message."""
     description = describe.describe_certificate(certificate_reading.read_der(certificate, "a certificate"))
     return f"{description['subject']} (serial {description['serial']})"
+
+
+def list_without_issuer(certificates: Sequence[bytes], cas: Iterable[bytes]) -> list[bytes]:
+    """Return those of the DER certificates whose issuers are not among ``cas``."""
+    if not certificates:
+        return []
+    candidates = parse_all(cas)
+    issued = {facts.der for facts in parse_all(certificates) if find_chain(facts, candidates)}
+    return [certificate for certificate in certificates if certificate not in issued]

@@ -12,6 +12,7 @@ The released option ``format`` chooses between a token and two file formats, eac
 from __future__ import annotations
 
 import contextlib
+import itertools
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -157,9 +158,11 @@ def _warn_of_missing_certificates(spec: ExportSpec, sources: Sequence[SourceKey]
             f"{spec.dest}: {', '.join(paths)} is exported without a certificate, and most programs cannot import such "
             "a key"
         )
+    cas = list(itertools.chain.from_iterable(source.chain for source in sources))
     for source in sources:
-        if source.without_issuer:
-            listed = "; ".join(map(key_certificates.describe_certificate, source.without_issuer))
+        without_issuer = key_certificates.list_without_issuer(source.without_issuer, cas)
+        if without_issuer:
+            listed = "; ".join(map(key_certificates.describe_certificate, without_issuer))
             warnings.append(
                 f"{spec.dest}: it lacks the certificate of the CA that has issued {listed}; name that in the option "
                 f"chain of {source.item['key']}, or give it to the owner separately"

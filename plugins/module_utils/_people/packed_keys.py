@@ -10,7 +10,9 @@
 
 from __future__ import annotations
 
+import itertools
 import os
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
@@ -46,14 +48,14 @@ class CheckedKey:
     Attributes:
         certificates: The key's own, beginning with the installed one.
         chain: The DER certificates of their CAs.
-        warnings: What is missing.
+        without_issuer: Its DER certificates whose issuers are not in ``chain``.
     """
 
     key: PrivateKey = field(repr=False)
     usage: str
     certificates: tuple[CertificateFacts, ...]
     chain: tuple[bytes, ...]
-    warnings: tuple[str, ...]
+    without_issuer: tuple[bytes, ...]
 
 
 def read(package: Package, directory: str, state_dir: str) -> tuple[list[CheckedKey], list[str]]:
@@ -79,10 +81,22 @@ def read(package: Package, directory: str, state_dir: str) -> tuple[list[Checked
     checked_keys = []
     warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
     for item, key, evidence in zip(items, keys, gathered.evidence):
-        checked = _check(item, key, evidence, is_history)
-        checked_keys.append(checked)
-        warnings += checked.warnings
-    return checked_keys, warnings
+        checked_keys.append(_check(item, key, evidence, is_history))
+    return checked_keys, warnings + _warn_of_missing_certificates(checked_keys)
+
+
+def _warn_of_missing_certificates(keys: Sequence[CheckedKey]) -> list[str]:
+    """Return a warning for each certificate that the file lacks. A CA's may come with any of its keys."""
+    cas = list(itertools.chain.from_iterable(checked.chain for checked in keys))
+    warnings = []
+    for checked in keys:
+        if not checked.certificates:
+            key_id = checked.key.facts.key_id[:16]
+            warnings.append(f"no certificate of key {key_id} is known, and most programs cannot import such a key")
+        for certificate in key_certificates.list_without_issuer(checked.without_issuer, cas):
+            description = key_certificates.describe_certificate(certificate)
+            warnings.append(f"the file lacks the certificate of the CA that has issued {description}")
+    return warnings
 
 
 def _load(item: PackedKey, directory: str) -> PrivateKey:
@@ -123,15 +137,7 @@ def _check(item: PackedKey, key: PrivateKey, evidence: Evidence, is_history: boo
     # Only a certificate from the vault may show that a recovered key decrypts.
     certificates = tuple(key_certificates.parse_all(chosen.own))
     usage = _check_usage(item, replace(evidence, nearby=(*evidence.nearby, *certificates)), is_history)
-
-    warnings = []
-    if not chosen.own:
-        key_id = item["key_id"][:16]
-        warnings.append(f"no certificate of key {key_id} is known, and most programs cannot import such a key")
-    for certificate in chosen.without_issuer:
-        description = key_certificates.describe_certificate(certificate)
-        warnings.append(f"the file lacks the certificate of the CA that has issued {description}")
-    return CheckedKey(key, usage, certificates, chosen.chain, tuple(warnings))
+    return CheckedKey(key, usage, certificates, chosen.chain, chosen.without_issuer)
 
 
 def _check_usage(item: PackedKey, evidence: Evidence, is_history: bool) -> str:

@@ -101,8 +101,7 @@ def test_a_history_has_every_certificate_and_names_what_is_missing(station):
     twice["more_certificates"] = [station.certify(load(twice), "key_agreement") for _ in range(2)] + [station.ca]
     chainless["more_certificates"] = [station.certify(load(chainless), "key_agreement")]
 
-    lacks_chain, lacks_certificate = station.deliver(package)["warnings"]
-    assert "CA that has issued CN=Anna Berg" in lacks_chain
+    (lacks_certificate,) = station.deliver(package)["warnings"]  # the first key brings the second one's CA
     assert f"no certificate of key {bare['key_id'][:16]}" in lacks_certificate
     key_ids, certificate_count = read_pkcs12(station.file("a"), station.read_password("a"))
     assert (len(key_ids), certificate_count) == (3, 4)
@@ -116,7 +115,8 @@ def test_a_recovered_key_gets_only_the_vaults_encryption_certificates_which_conf
     assert refuse(station, package) == "DeclaredUsageOnlyRefused"
 
     item["more_certificates"] = [station.certify(load(item), usage) for usage in ("signature", "key_agreement")]
-    station.deliver(package)
+    (lacks_chain,) = station.deliver(package)["warnings"]
+    assert "CA that has issued CN=Anna Berg" in lacks_chain
     summary = pkcs12_summary.read(station.file("a").read_bytes(), station.read_password("a"))
     wanted = hashlib.sha256(pem.read_single_block(item["more_certificates"][1], pem.CERTIFICATE)).hexdigest()
     assert ([key.certificate for key in summary.keys], summary.chain) == ([wanted], ())
