@@ -146,7 +146,7 @@ def _prepare(task: _Task) -> PeopleRun:
         expected,
         _find_origins(task, station, expected),
     )
-    observed = _add_archived_keys(task, observed, staff.rows, settings, warnings)
+    observed = _add_archived_keys(task, observed, wanted, settings, warnings)
 
     progress = params["previous"] or protocol.Progress(events={}, problems={}, instructions=[])
     send = partial(task.send, key_owner=task.host)
@@ -239,31 +239,47 @@ def _find_other_stations(task: _Task, people: People) -> set[str]:
 
 
 def _add_archived_keys(
-    task: _Task, observed: Observed, rows: Sequence[Row], settings: Settings, warnings: list[str]
+    task: _Task, observed: Observed, wanted: Wanted, settings: Settings, warnings: list[str]
 ) -> Observed:
-    """Add the keys that new and changed rows already have, and warn of those that only have their address."""
+    """Add the keys that new and changed rows already have.
+
+    For these rows, and for people who get a new device, warn of the keys that only have their address.
+    """
+    rows = wanted.staff.rows
+    rows_to_compare = []
     new_rows = []
     for row in rows:
         person = observed.people.by_id.get(row.normalized_id)
         is_known = person and (person.addresses, person.former_owners) == (row.addresses, row.former_owners)
         if not is_known:
             new_rows.append(row)
-    if not new_rows:
+        if not is_known or wanted.orders.get(row.normalized_id) in orders.FOR_DEVICES:
+            rows_to_compare.append(row)
+    if not rows_to_compare:
         return observed
 
     archived = ArchivedKeys(task.vault, {*observed.people.by_id, *(row.normalized_id for row in rows)})
-    matches = [f"{row.id} ({', '.join(owners)})" for row in new_rows if (owners := archived.list_other_owners(row))]
-    if matches:
-        warnings.append(
-            f"keys with the addresses of {len(matches)} people are archived for other owners, and so are not in their "
-            f"histories: {join_first(matches, _MAX_NAMED_PEOPLE)}. If an owner is that very person, add it to their "
-            "column former_owners"
-        )
+    warnings += _warn_of_other_owners(archived, rows_to_compare)
+    if not new_rows:
+        return observed
+
     adoptable = {}
     if task.params["keep_valid"]:
         entries = list(settings.entries.values())
         adoptable = {row.normalized_id: archived.find_adoptable(row, entries, observed.now) for row in new_rows}
     return replace(observed, owners_with_keys=archived.owners, adoptable=adoptable)
+
+
+def _warn_of_other_owners(archived: ArchivedKeys, rows: Sequence[Row]) -> list[str]:
+    """Return a warning if keys with the addresses of these rows are archived for other owners."""
+    matches = [f"{row.id} ({', '.join(owners)})" for row in rows if (owners := archived.list_other_owners(row))]
+    if not matches:
+        return []
+    return [
+        "keys with the addresses of these people are archived for other owners, so a new device does not get them: "
+        f"{join_first(matches, _MAX_NAMED_PEOPLE)}. If an owner is that very person, add it to their column "
+        "former_owners. A device that is already served then needs an order with another keyops_reason"
+    ]
 
 
 def _report_plan(people_run: PeopleRun) -> None:

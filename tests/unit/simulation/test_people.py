@@ -331,3 +331,15 @@ def test_retiring_the_station_names_the_people_with_open_deliveries(staff_site, 
     assert all(name in outcome.screen for name in staff_site.list_names("pages"))
     assert f"{served.id}: " not in outcome.screen
     assert "delete people/ in the state directory" in outcome.screen
+
+
+def test_an_order_for_a_device_names_the_keys_of_other_owners_again(staff_site):
+    employee = staff_site.staff.hire()
+    host = staff_site.simulation.world.add_host("mail")
+    host.items["mail"]["request"]["subject_alt_name"] = [f"email:{employee.addresses[0]}"]
+    assert staff_site.simulation.run(Run("provision", limit=host.name)).succeeded
+
+    assert "former_owners" in staff_site.run().screen
+    staff_site.take(employee)
+    assert "former_owners" not in staff_site.run().screen
+    assert "former_owners" in staff_site.run(**staff_site.order(employee, "new_device")).screen
