@@ -367,7 +367,8 @@ def _format_remedy(
     for key, key_id in lost.items():
         if key_id in departed_ids:
             return _format_request_for_departed(host, inventory, key, revisions_by_key[key_id])
-    return f"To recover it, {offer('request it with', 'recover', **variables)}: {command}"
+    request = offer("request it with", "recover", **variables)
+    return f"Unless the playbook status already lists a request for its recovery, {request}: {command}"
 
 
 def _is_noted(vault: Vault, hosts: Sequence[str], key: str, key_id: str) -> bool:
