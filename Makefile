@@ -195,7 +195,7 @@ released-plays: setup agent fleet-tree ## Run the last release's own scenarios a
 	@$(run) $(needs) $@ $(fleet) -- tests/tools/stage $@ python -m harness.released_plays $(addprefix --release=,$(RELEASE)) $(ONLY)
 
 .PHONY: tutorial
-tutorial: dist ## Follow the tutorial outside the checkout, from the built files and from a Git URL, with packages from PyPI
+tutorial: dist ## Follow the tutorial and the how-to for people outside the checkout, from the built files and from a Git URL, with packages from PyPI
 	@$(run) tests/tools/stage tutorial pytest tests/installation
 
 .PHONY: machine

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The tutorial with nothing from the development environment: pip downloads Ansible and the libraries.
+"""The tutorial and the how-to for people, without the development environment: pip downloads Ansible and libraries.
 
 ``make tutorial`` runs these tests after ``make dist``. ``test_tutorial.py`` needs no package index,
 and therefore cannot notice a dependency that the wheel does not declare.
@@ -19,7 +19,8 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from manual import tutorial
+import yaml
+from manual import people_guide, tutorial
 from manual.page_shell import Shell
 
 #: The variables with which pip reaches its index.
@@ -46,11 +47,31 @@ def shell(tmp_path: Path) -> Iterator[Shell]:
         yield shell
 
 
+def serve_people(shell: Shell, root: Path) -> None:
+    """Add a station to the tutorial's inventory, and follow the how-to for people with the tutorial's agents."""
+    inventory = yaml.safe_load((root / "inventory.yml").read_text())
+    inventory["all"]["hosts"]["station"] = {
+        "ansible_connection": "local",
+        "ansible_python_interpreter": "{{ ansible_playbook_python }}",
+        "keyops_state_dir": str(root / "station"),
+    }
+    (root / "inventory.yml").write_text(yaml.safe_dump(inventory))
+
+    def approve(_request_id: str) -> None:
+        for name in ("anna", "ben"):
+            letters = root.glob(f"vault/letters/outbox/{name}-approve-*")
+            letter = max(letters, key=lambda path: path.stat().st_mtime)
+            shell.run(f"keyops-agent answer {letter} --dir people/{name} --output vault/letters/inbox")
+
+    people_guide.follow(shell, root, root / "ca/ca.pem", approve)
+
+
 def test_from_the_built_files(shell: Shell, tmp_path: Path) -> None:
     steps = tutorial.read_steps()
     for name in re.findall(r"`(keyops\S+\.(?:tar\.gz|whl))`", steps[0]):
         shutil.copy(tutorial.CHECKOUT / ".build/dist" / name, tmp_path)
     tutorial.follow(shell, steps)
+    serve_people(shell, tmp_path / "home/keyops-tutorial")
 
 
 def test_from_a_git_url(shell: Shell, tmp_path: Path) -> None:
@@ -59,3 +80,4 @@ def test_from_a_git_url(shell: Shell, tmp_path: Path) -> None:
     steps = tutorial.read_steps()
     steps[0] = re.sub(r'"\$dist"/\S+', f"git+file://{clone}", steps[0])
     tutorial.follow(shell, steps)
+    serve_people(shell, tmp_path / "home/keyops-tutorial")
