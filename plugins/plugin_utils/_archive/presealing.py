@@ -27,7 +27,19 @@ def build(groups: Sequence[Any] | None, owners: Mapping[str, str]) -> Presealing
 
 
 def has_other_groups(revisions: Sequence[Record], host: str, groups: Iterable[Mapping[str, Any]]) -> bool:
-    """Return whether a group was added or removed since a host archived a key. A handover makes the other changes."""
+    """Return whether a group was added, removed or has lost its quorum since a host archived a key.
+
+    A handover makes the other changes.
+    """
     own = [revision for revision in revisions if revision.host == host]
     archive = own[-1] if own else revisions[0]
-    return {group.name for group in archive.groups} != {str(group.get("name")) for group in groups}
+    declared = {str(group.get("name")): group for group in groups}
+    if {group.name for group in archive.groups} != declared.keys():
+        return True
+    for group in archive.groups:
+        lost = declared[group.name].get("lost")
+        lost_names = lost if isinstance(lost, list) else [lost]
+        remaining = [agent for agent in group.agents if agent.name not in lost_names]
+        if len(remaining) < group.threshold:
+            return True
+    return False
