@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
@@ -220,11 +220,11 @@ def _has_given_up_predecessor(vault: Vault, host: str, declared: SharedKey, loca
 def predict_leaving(host: str, key_ids: Iterable[str]) -> None:
     """Remember for this run that a host would give these keys up, which check mode does not note in the vault."""
     for key_id in key_ids:
-        run_logins.get_memory().change(key_id, host.encode("utf-8", "surrogatepass").hex(), True)
+        run_notes.add(f"leaves {key_id}", host)
 
 
 def _read_predicted_leavers(key_id: str) -> set[str]:
-    return {bytes.fromhex(host).decode("utf-8", "surrogatepass") for host in run_logins.get_memory().read(key_id)}
+    return run_notes.read(f"leaves {key_id}")
 
 
 def format_hosts(hosts: Collection[str]) -> str:
