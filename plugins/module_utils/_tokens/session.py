@@ -17,6 +17,7 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _logins, _platform
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, TokenError, WrongPin
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
     TokenFacts,
@@ -112,9 +113,8 @@ def choose_pin(pin: str | None, uri: TokenUri) -> str:
     if uri.pin_file is not None:
         return read_pin_file(uri.pin_file)
     if not pin:
-        raise OptionError(
-            "pin: is missing; a key on a token requires the user PIN, or pin-source=file:/path in its URI"
-        )
+        remedy = offer("a key on a token requires the user PIN, or pin-source=file:/path in its URI", "correct")
+        raise OptionError(f"pin: is missing; {remedy}")
     return pin
 
 
