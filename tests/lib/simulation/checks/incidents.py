@@ -58,6 +58,7 @@ def check_status_shows_unfinished_incidents(step: Transition) -> Iterator[str]:
         if isinstance(retired, str):
             retired = retired.split(",")
         named = {*variables.get("keyops_compromised_keys", ()), host, *retired}
+        named -= _list_awaiting_provision(step, status["next"])
         require(subjects.isdisjoint(named - {""}), "4: never finished", f"the status still asks for {status['next']}")
         yield "4: a finished incident leaves the status"
     elif step.run.playbook == "compromise":
@@ -69,6 +70,21 @@ def check_status_shows_unfinished_incidents(step: Transition) -> Iterator[str]:
             if step.after.vault.has(f"freezes/ban/{key.key_id}") and _has_valid_certificate(step, key):
                 require(key.key_id in subjects, "4: unfinished", f"the status hides a valid certificate of {key.name}")
                 yield "4: the status shows a stolen key's valid certificate"
+
+
+def _list_awaiting_provision(step: Transition, rows: list[dict]) -> set[str]:
+    """Return the deleted keys for which the status only asks to provision an absent item, as no other run does."""
+    present = {copy.key.key_id for copy in step.after.copies}
+    waiting = set()
+    for key_id in step.after.vault.records.keys() - present:
+        record = step.after.vault.records[key_id][-1]
+        host = step.world.find_host(record["host"])
+        items = host.items.values() if host else ()
+        is_absent = any(item["key"] == record["place"] and item.get("state") == "absent" for item in items)
+        texts = [row["text"] for row in rows if key_id in (row["command"] or "")]
+        if is_absent and all("state: absent, and run provision" in text for text in texts):
+            waiting.add(key_id)
+    return waiting
 
 
 def _is_retired(step: Transition, host: str) -> bool:
