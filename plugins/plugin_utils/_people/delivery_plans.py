@@ -25,6 +25,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inpu
 
 #: Keys that are due within this time of each other share a file.
 _SAME_RENEWAL = datetime.timedelta(days=1)
+#: For this long after a delivery's start, another run may still create its working directory, which must stay known.
+_LONGEST_RUN = datetime.timedelta(days=1)
 
 
 def observe(person: Person, observed: Observed) -> Person:
@@ -223,6 +225,8 @@ def drop_finished(person: Person, observed: Observed) -> Person:
 
 
 def _is_finished(delivery: Delivery, observed: Observed) -> bool:
+    if delivery.stage is Stage.STARTED and observed.now - times.parse(delivery.created) < _LONGEST_RUN:
+        return False
     if delivery.waiting or not observed.is_own(delivery) or not observed.clocks_agree:
         return False
     if observed.get_work(delivery) is not None or observed.list_expected(delivery):
