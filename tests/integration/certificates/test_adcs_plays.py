@@ -34,6 +34,8 @@ def play(fleet: NewFleet, playbook: str, *arguments: str) -> subprocess.Complete
     variables = {
         "ansible_connection": "local",
         "ansible_python_interpreter": sys.executable,
+        "keyops_audit_paths": [str(fleet.directory)],
+        "keyops_audit_crypttab": "",
         "keyops_vault": {"path": str(fleet.directory / "vault")},
     }
     inventory = fleet.directory / "inventory.json"

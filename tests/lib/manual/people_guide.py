@@ -71,7 +71,7 @@ def follow(shell: Shell, root: Path, ca_file: Path, approve: Callable[[str], Non
     story.openssl("cms", "-encrypt", "-aes256", "-outform", "DER", "-out", mail, certificate, stdin=b"Hello")
     assert laptop.decrypt(mail) == "Hello"
 
-    assert "approve the keys of 1002 for 1002" in shell.run(new_device)
+    assert "tell the agents the key owner 1002" in shell.run(new_device)
     (request_id,) = re.findall(r"Request ID: +([0-9a-f]{64})", shell.run(lost_device))
     hand_over(shell, root, new_laptop)
     assert len(new_laptop.list_signers()) == 1
