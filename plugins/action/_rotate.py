@@ -18,4 +18,4 @@ class ActionModule(StepAction):
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())  # the modules that it runs have their own
     routine_class = Rotate
-    usual_modules = ("rotated_keys",)
+    usual_modules = ("rotated_keys", "provisioned_keys")

@@ -23,6 +23,7 @@ class ActionModule(CallingAction):
 
     argument_spec = ARGUMENT_SPEC
     declared_guards = guards.Guards(destroys=(), policy=())  # the modules that it runs have their own
+    usual_modules = ("signed_certificates", "revoked_certificates")
 
     def work(self, play: PlayAccess, options: dict[str, Any]) -> TaskResult:
         board = Board(options["routine"], play.host)
