@@ -58,10 +58,11 @@ def serve_people(shell: Shell, root: Path) -> None:
     (root / "inventory.yml").write_text(yaml.safe_dump(inventory))
 
     def approve(_request_id: str) -> None:
+        code = re.findall(r"and the code ([0-9 -]+)", shell.transcript)[-1]
         for name in ("anna", "ben"):
             letters = root.glob(f"vault/letters/outbox/{name}-approve-*")
             letter = max(letters, key=lambda path: path.stat().st_mtime)
-            shell.run(f"keyops-agent answer {letter} --dir people/{name} --output vault/letters/inbox")
+            shell.run(f"keyops-agent answer {letter} --dir people/{name} --output vault/letters/inbox", code=code)
 
     people_guide.follow(shell, root, root / "ca/ca.pem", approve)
 
