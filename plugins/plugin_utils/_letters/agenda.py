@@ -57,6 +57,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import ac
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
     APPROVED_FOR_DESTRUCTION,
     DAMAGED,
+    FROZEN,
     NO_QUORUM,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
@@ -364,6 +365,8 @@ class _AgendaBuilder:
                 in_use = {revision.number for revision in self._in_use[key_id]}
                 routes = [route for route in status.routes if route.revision.number in in_use]
                 able_groups = {route.group.name for route in routes if route.can_reach_quorum}
+                if status.obstacle == FROZEN:  # it has no routes, and its recovery request explains how to unfreeze it
+                    able_groups = {group.name for group in status.key.revisions[-1].groups} - {group_name}
                 if able_groups and group_name not in able_groups and not status.key.disk_record:
                     key_ids.add(key_id)
         return self._advise_archiving_again("another group", key_ids - exempt_ids)
