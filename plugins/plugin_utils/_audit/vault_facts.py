@@ -39,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import LogReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, exported_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey, Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -217,7 +217,7 @@ def _find_damaged_records(vault: Vault, survey: Survey, incomplete: Sequence[Rec
     superseded = current_revisions.find_superseded(vault, still_needed)
     for revision in incomplete:
         if revision.key_id in still_needed and revision.number not in superseded[revision.key_id]:
-            yield _build_incomplete_finding(revision)
+            yield _build_incomplete_finding(revision, survey.keys[revision.key_id])
 
     for kind, problems in (
         (finding_kinds.RECORD_UNSOUND, survey.invalid),
@@ -228,14 +228,30 @@ def _find_damaged_records(vault: Vault, survey: Survey, incomplete: Sequence[Rec
             yield _build_finding(kind, problem.path, problem.text, key_id)
 
 
-def _build_incomplete_finding(record: Record) -> Finding:
+def _build_incomplete_finding(record: Record, status: Recoverability) -> Finding:
     """Build the audit finding for an archive record whose encrypted key or secret shares are missing."""
-    return _build_finding(
+    origin = f"{record.host}:{record.place}"
+    remedy = ""
+    if _is_archived_again(record, status):
+        remedy = (
+            "The key was archived again, and is recoverable. This record cannot be removed: once you know why its "
+            "objects are missing, accept this finding."
+        )
+    return Finding(
         finding_kinds.ARCHIVE_INCOMPLETE,
-        paths.record(record.key_id, record.number),
-        f"its sealed key or some of its shares are missing or damaged; archived from {record.host}:{record.place}",
-        record.key_id,
+        location=paths.record(record.key_id, record.number),
+        key_id=record.key_id,
+        detail=f"its sealed key or some of its shares are missing or damaged; archived from {origin}",
+        remedy=remedy,
     )
+
+
+def _is_archived_again(record: Record, status: Recoverability) -> bool:
+    """Return whether the current agents can recover a record's key from a complete revision with another sealed key."""
+    if not status.is_recoverable:
+        return False
+    best = status.routes[0].revision
+    return best.sealed_key != record.sealed_key and status.key.missing.isdisjoint(records.list_object_paths(best))
 
 
 def _find_orphans(vault: Vault, referenced: set[str]) -> Iterator[Finding]:

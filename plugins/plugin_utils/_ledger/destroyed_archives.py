@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, stored_shares
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _MARKER_FORMAT = "keyops-destroyed/1"
@@ -70,6 +70,22 @@ def find(vault: Vault, key_ids: Iterable[str]) -> frozenset[str]:
             key_ids_by_path[paths.sealed_key(revision.sealed_key)] = key_id
     still_archived = {key_ids_by_path[path] for path in vault.exists(key_ids_by_path)}
     return marked - still_archived
+
+
+def find_without_share(vault: Vault, revisions: records.ValidRevisions, agent_name: str) -> set[str]:
+    """Return the marked keys that lack a share of this agent in these revisions. The agent is not to blame for that.
+
+    A backup brings a destroyed key back without the shares of later agents, and a hold may then keep it so.
+    """
+    key_ids_by_path = {}
+    for key_id in find_marked(vault, revisions):
+        for agent in records.list_agents(revisions[key_id]):
+            if agent.name == agent_name:
+                key_ids_by_path[paths.share(agent.agent_id, agent.share)] = key_id
+    if not key_ids_by_path:
+        return set()
+    stored = stored_shares.find(vault, key_ids_by_path)
+    return {key_id for path, key_id in key_ids_by_path.items() if path not in stored}
 
 
 def read_decision_ids(vault: Vault, key_ids: Iterable[str]) -> dict[str, str]:

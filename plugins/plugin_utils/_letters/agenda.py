@@ -10,7 +10,7 @@ The result lists the letters that are due and the work of the controller. Nothin
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 
@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     alarms,
     current_revisions,
     decisions,
+    destroyed_archives,
     freeze_standing,
     records,
     slot_notes,
@@ -39,7 +40,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
+    blocking_keys,
     change_plan,
+    former_quorums,
     retirement,
     revision_retiring,
 )
@@ -55,9 +58,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, explanations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
-    APPROVED_FOR_DESTRUCTION,
     DAMAGED,
-    FROZEN,
     NO_QUORUM,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
@@ -66,7 +67,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: The age at which an agent's proof is requested again: half of the time for which a proof counts.
 _PROOF_INTERVAL = agent_standing.PROOF_VALIDITY / 2
-_MAX_NAMED_KEYS = 5
 
 
 @dataclass
@@ -134,6 +134,7 @@ def read_agenda(
         builder.add_due_proofs()
         builder.add_share_destruction()
         agenda.problems.extend(builder.describe_unrecoverable_keys())
+        agenda.notes.extend(builder.describe_lasting_quorums())
     return agenda
 
 
@@ -167,6 +168,8 @@ class _AgendaBuilder:
         self._written_off = {key_id for key_id, status in self._survey.keys.items() if status.is_written_off}
         #: The unfrozen keys with a group that has lost its quorum. ``add_agent_changes`` finds them.
         self._blocked_unfrozen: set[str] = set()
+        #: Whether ``add_share_destruction`` has found shares to destroy.
+        self._has_old_shares = False
 
     def _collect_recorded_names(self, group_name: str) -> set[str]:
         """Return the names of all agents whom any archive record lists in the recovery group of this name."""
@@ -200,6 +203,14 @@ class _AgendaBuilder:
             problems.append(f"{format_key_count(count)} NOT recoverable: {text}. {remedy}")
         return problems
 
+    def describe_lasting_quorums(self) -> list[str]:
+        """Return a note if former agents keep a quorum that no remaining work ends, and no other note mentions."""
+        if self.agenda.problems or self._has_old_shares:
+            return []
+        explained = self._written_off | self._blocked_unfrozen | self._find_unused_disk_keys()
+        explained.update(archive.key_id for archive in self._obsolete)
+        return former_quorums.describe_other_keys(self._survey, self._valid.keys() - explained)
+
     def add_agent_changes(self, find_policy: group_policy.FindPolicy) -> bool:
         """Add the next step of each pending change of recovery agents to the to-do list; return whether there is any.
 
@@ -208,7 +219,8 @@ class _AgendaBuilder:
         changeable = self._select_changeable_revisions()
         unused_ids = self._find_unused_disk_keys()
         unfrozen_ids = self._find_unfrozen_keys()
-        differences = change_plan.find_outdated_groups(self._groups, changeable, unused_ids | unfrozen_ids)
+        exempt_ids = unused_ids | unfrozen_ids
+        differences = change_plan.find_outdated_groups(self._groups, changeable, exempt_ids)
         self._mark_kem_groups(differences)
         for difference in differences:
             self._mark_sent_shares(difference)
@@ -216,16 +228,16 @@ class _AgendaBuilder:
         unlisted_problems, unlisted_notes = change_plan.explain_unlisted_groups(self._groups, changeable)
         self.agenda.problems += blocked_problems + unlisted_problems
         blocked = [group for group in differences if all(change.difference is not group for change in changes)]
-        blocked_ids = {key_id for group in blocked for key_id, _number, _name in group.group_refs}
         if blocked_problems:
-            self.agenda.problems += self._describe_keys_with_only_old_shares()
-            self.agenda.problems += self._describe_keys_left_to_other_groups(blocked, unfrozen_ids)
-            self.agenda.problems += self._describe_absent_volumes(blocked_ids - unused_ids)
-        self.agenda.notes = unlisted_notes + self._describe_written_off() + self._describe_condemned()
-        self._blocked_unfrozen = blocked_ids & unfrozen_ids
-        self.agenda.notes += [self._describe_unfrozen_key(key_id) for key_id in sorted(self._blocked_unfrozen)]
+            self.agenda.problems += blocking_keys.describe(self._survey, self._in_use, blocked, exempt_ids)
+
+        self.agenda.notes = unlisted_notes + former_quorums.describe_written_off(self._survey, self._written_off)
+        self.agenda.notes += former_quorums.describe_condemned(self._survey)
+        self._blocked_unfrozen = blocking_keys.collect_key_ids(blocked) & unfrozen_ids
+        for key_id in sorted(self._blocked_unfrozen):
+            self.agenda.notes.append(former_quorums.describe_unfrozen_key(self._survey, key_id))
         if not changes:
-            self.agenda.notes += self._describe_unused_disk_keys(unused_ids)
+            self.agenda.notes += former_quorums.describe_unused_disk_keys(self._survey, unused_ids)
 
         for change in self._select_allowed(changes, changeable, find_policy):
             self.agenda.plan.append(change.describe())
@@ -283,42 +295,6 @@ class _AgendaBuilder:
         keys = self._survey.keys
         return {key_id for key_id in keys if keys[key_id].key.was_frozen and keys[key_id].is_recoverable}
 
-    def _describe_unfrozen_key(self, key_id: str) -> str:
-        """Return the note for an unfrozen key with a group that has lost its quorum."""
-        note = (
-            f"The unfrozen key {key_id[:16]} keeps a group that has lost its quorum, and any replaced shares. "
-            "Another group can recover it. It can be archived again only if it does not sign."
-        )
-        former_names = self._survey.keys[key_id].former_quorum
-        if former_names:
-            note += f" {', '.join(former_names)} still form a quorum for it."
-        return note
-
-    def _describe_absent_volumes(self, key_ids: set[str]) -> list[str]:
-        """Return a message for each volume that needs a new disk key in place of one of these, but was absent."""
-        problems = []
-        for host, notes in self._survey.slot_notes.items():
-            for note in slot_notes.find_current(notes).values():
-                if note.key_id in key_ids and not note.is_checked and self._survey.keys[note.key_id].is_recoverable:
-                    attach = offer("Attach it", "attach_disk", host=host, device=note.device, uuid=note.uuid)
-                    archive = offer("run the playbook archive", "run", playbook="archive")
-                    problems.append(
-                        f"{host}: the volume {note.uuid} needs a new disk key, but was absent or unreadable. "
-                        f"{attach}, and {archive}. {slot_notes.explain_retirement(note.uuid)}."
-                    )
-        return problems
-
-    def _describe_unused_disk_keys(self, key_ids: Iterable[str]) -> list[str]:
-        """Return a list with one message if former agents can decrypt any of these keys, or else an empty list."""
-        former_names: set[str] = set()
-        for key_id in key_ids:
-            former_names.update(self._survey.keys[key_id].former_quorum)
-        if not former_names:
-            return []
-
-        names = ", ".join(sorted(former_names))
-        return [f"{names} still form a quorum for unused disk keys, which open withdrawn volumes or old headers."]
-
     def _mark_kem_groups(self, differences: Sequence[change_plan.OutdatedGroup]) -> None:
         """Mark the groups with shares of an ML-KEM key. Written-off keys count: agents on a server process them too."""
         if not differences:
@@ -339,50 +315,6 @@ class _AgendaBuilder:
             if any(find_successor(envelope, group, departing, signer, statements) for envelope in envelopes):
                 difference.sent_shares.setdefault(new_id, set()).add(departing)
 
-    def _describe_keys_with_only_old_shares(self) -> list[str]:
-        """Return a list with one message if only superseded revisions of some keys can reach a quorum, else none.
-
-        No change of agents starts from such a revision, and the keys cannot be written off.
-        """
-        key_ids = []
-        for key_id, in_use in self._in_use.items():
-            numbers = {route.revision.number for route in self._survey.keys[key_id].routes if route.can_reach_quorum}
-            if numbers and numbers.isdisjoint(revision.number for revision in in_use):
-                key_ids.append(key_id)
-        return self._advise_archiving_again("the shares from before a change of agents", key_ids)
-
-    def _describe_keys_left_to_other_groups(
-        self, blocked: Sequence[change_plan.OutdatedGroup], exempt_ids: set[str]
-    ) -> list[str]:
-        """Return a list with one message if only another group can recover some keys of a blocked group, else none.
-
-        The status lists these keys as recoverable, so nothing else tells the operator which they are.
-        """
-        key_ids = set()
-        for difference in blocked:
-            for key_id, _number, group_name in difference.group_refs:
-                status = self._survey.keys[key_id]
-                in_use = {revision.number for revision in self._in_use[key_id]}
-                routes = [route for route in status.routes if route.revision.number in in_use]
-                able_groups = {route.group.name for route in routes if route.can_reach_quorum}
-                if status.obstacle == FROZEN:  # it has no routes, and its recovery request explains how to unfreeze it
-                    able_groups = {group.name for group in status.key.revisions[-1].groups} - {group_name}
-                if able_groups and group_name not in able_groups and not status.key.disk_record:
-                    key_ids.add(key_id)
-        return self._advise_archiving_again("another group", key_ids - exempt_ids)
-
-    def _advise_archiving_again(self, means: str, key_ids: Collection[str]) -> list[str]:
-        """Return a list with one message that names the oldest of these keys, which only ``means`` can recover."""
-        if not key_ids:
-            return []
-
-        remedy = "Do not write these off: recover those that are on no host, and archive them again."
-        oldest_first = sorted(key_ids, key=lambda key_id: (self._valid[key_id][0].created, key_id))
-        named_ids = oldest_first[:_MAX_NAMED_KEYS]
-        for key_id in named_ids:
-            offer(remedy, "archive_again", key_id=key_id)
-        return [f"Only {means} can recover {format_key_count(len(key_ids))}, such as {', '.join(named_ids)}. {remedy}"]
-
     def _add_next_round(self, change: change_plan.AgentChange) -> None:
         """Add the next letters (task files for recovery agents) of a change of agents to the to-do list.
 
@@ -402,33 +334,6 @@ class _AgendaBuilder:
         else:
             completion = CompletionOptions(agent=None, group=change.difference.group.name)
         self.agenda.completions.append(completion)
-
-    def _describe_written_off(self) -> list[str]:
-        """Return a message if former recovery agents could still decrypt keys that were declared unrecoverable.
-
-        The result is a list with that one message, or an empty list.
-        """
-        former_names: set[str] = set()
-        for key_id in self._written_off:
-            former_names.update(self._survey.keys[key_id].former_quorum)
-        if not former_names:
-            return []
-
-        names = ", ".join(sorted(former_names))
-        return [f"Written-off keys keep their shares, so {names} still form a quorum for them."]
-
-    def _describe_condemned(self) -> list[str]:
-        """Return a list with one message if former agents may have shares of keys whose destruction is unfinished."""
-        former_names: set[str] = set()
-        for status in self._survey.keys.values():
-            if status.obstacle == APPROVED_FOR_DESTRUCTION:
-                recorded = records.list_agents(status.key.revisions)
-                former_names.update(agent.name for agent in recorded if not self._survey.roster.find(agent))
-        if not former_names:
-            return []
-
-        names = ", ".join(sorted(former_names))
-        return [f"Until their destruction is completed, some keys may keep the shares of the former agents {names}."]
 
     def _select_changeable_revisions(self) -> ValidRevisions:
         """Return the current revisions of the archive records to which a change of recovery agents applies.
@@ -587,7 +492,10 @@ class _AgendaBuilder:
                     key_ids.add(key_id)
 
         for holder, key_ids in holders.values():
-            add_due_letter(self.agenda.due_letters, holder, Step("prove"), key_ids)
+            incomplete = {key_id: self._in_use[key_id] for key_id in key_ids if self._survey.keys[key_id].key.missing}
+            provable = key_ids - destroyed_archives.find_without_share(self._vault, incomplete, holder.name)
+            if provable:
+                add_due_letter(self.agenda.due_letters, holder, Step("prove"), provable)
 
     def add_share_destruction(self) -> None:
         """Add to the to-do list the destruction of secret shares that are no longer needed, and the agents' vote on it.
@@ -598,6 +506,7 @@ class _AgendaBuilder:
         old_shares = self._find_old_shares()
         if not old_shares:
             return
+        self._has_old_shares = True
         reason = retirement.REASONS[old_shares.purpose]
         self.agenda.plan.append(f"{format_key_count(len(old_shares.targets))}: the agents decide to {reason}.")
 

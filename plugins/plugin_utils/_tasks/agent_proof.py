@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, destroyed_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import agent_proofs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -207,12 +207,13 @@ def _draw_sample(vault: Vault, name: str, size: int) -> _Sample:
     sample = _Sample(size)
     names: set[str] = set()
     for _valid, in_use in current_revisions.iterate_valid_and_current(vault):
-        for revisions in in_use.values():
+        without_share = destroyed_archives.find_without_share(vault, in_use, name)
+        for key_id, revisions in in_use.items():
             for revision in revisions:
                 agents = list(list_agents([revision]))
                 names.update(agent.name for agent in agents)
                 own_entries = [agent for agent in agents if agent.name == name]
-                if own_entries:
+                if own_entries and key_id not in without_share:
                     sample.offer(revision, own_entries)
 
     if not sample.share_count:

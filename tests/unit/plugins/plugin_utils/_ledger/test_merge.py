@@ -210,6 +210,16 @@ def test_a_key_that_is_held_since_the_restore_keeps_its_usable_revision(site):
     assert site.company.recover(site.path, "first", ["anna", "ben"])
 
 
+def test_a_share_that_was_destroyed_before_the_restore_does_not_fail_a_proof(site):
+    site.company.archive("second")
+    site.company.hand_over("office", "anna", "dora")
+    site.destroy(site.key_id)
+    site.roll_back()
+    site.merge()
+    proof = site.company.people["dora"].prove(site.path)
+    assert (proof["shares"], proof["opened"]) == (1, 1)
+
+
 def test_a_handover_does_not_revive_a_revision_that_the_vault_has_retired(site):
     site.company.hand_over("office", "anna", "dora")
     site.roll_back()

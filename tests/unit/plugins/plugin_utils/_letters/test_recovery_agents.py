@@ -183,6 +183,8 @@ def test_an_unfrozen_key_that_only_another_group_can_recover_is_named(people, tm
 
     with open_vault({"path": str(firm.path)}) as vault:
         freezes.freeze(vault, key_id, "it signs")
+    (advice,) = [problem for problem in post.run()["problems"] if key_id in problem]
+    assert "keyops_unfreeze" in advice and "archive" not in advice
     asked = post.run(unfreeze=key_id, reason="old mail")
     assert "cannot be changed" in asked["problems"][0]
     post.answer_all(asked)
