@@ -67,13 +67,19 @@ class EndingKeys:
 
 
 def classify(
-    vault: Vault, survey: Survey, hosts: Sequence[RetiringHost], inventory: Set[str], leaving: Set[str]
+    vault: Vault,
+    survey: Survey,
+    hosts: Sequence[RetiringHost],
+    inventory: Set[str],
+    leaving: Set[str],
+    history: key_movements.History,
 ) -> dict[str, EndingKeys]:
     """Divide each host's keys into those that end with it and those that stay in use. The vault is searched once.
 
     Args:
         survey: All archived keys.
         leaving: The hosts that count as retired, although the vault may not record that yet. It includes ``hosts``.
+        history: What the event log says about ``hosts``.
     """
     names = [host.name for host in hosts]
     certificates = holdings.find_certificates(vault, names)
@@ -82,7 +88,7 @@ def classify(
     hsm_identities = {key_id: key.identity for host in hosts for key_id, key in host.on_shared_hsms.items()}
     others = holders.find_holders(evidence, inventory, leaving, hsm_identities)
     rotations = {(rotation.host, rotation.key_id) for rotation in evidence.replacements}
-    past = _Past(certificates, rotations, key_movements.read(vault, names))
+    past = _Past(certificates, rotations, history)
 
     classified = {}
     for host in hosts:

@@ -24,6 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 #: The action under which a retirement is logged.
 RETIREMENT_ACTION = "retire_host"
+#: The details with which a retirement reports a key in a file that other hosts may use, and its end after all.
+LEFT_TO_OTHERS = "left to other hosts"
+NO_LONGER_LEFT = "no longer left to other hosts"
 _PAGE_SIZE = 200
 #: The inverse of ``format_event_prefix``.
 _EVENT_PREFIX = re.compile(f"host (?P<host>.*?) is ({host_states.RETIRED}|{host_states.REBUILT}): ", re.DOTALL)
@@ -48,9 +51,16 @@ class Movements:
 
 @dataclass(frozen=True)
 class History:
-    """The keys that any host has ``exported``, and the movements on each of the ``hosts`` in question."""
+    """What the log says about keys.
+
+    Attributes:
+        exported: The keys that any host has exported.
+        left_to_others: The keys that a retirement has left to other hosts, which the vault does not know as holders.
+        hosts: The movements on each of the hosts in question.
+    """
 
     exported: frozenset[str]
+    left_to_others: frozenset[str]
     hosts: Mapping[str, Movements]
 
 
@@ -62,17 +72,21 @@ def format_event_prefix(host: str, state: str) -> str:
 def read(vault: Vault, hosts: Iterable[str]) -> History:
     """Return the history of these hosts' keys, from one pass over the log."""
     exported: set[str] = set()
+    left_to_others: set[str] = set()
     events_by_host: dict[str, list[Event]] = {host: [] for host in hosts}
     for event in _walk_successful_events(vault):
         if event.action == "export":
             exported |= _select_keys(event)
-        elif event.action == RETIREMENT_ACTION:  # only its detail names the retired host
-            prefix = _EVENT_PREFIX.match(event.detail)
+        elif event.action == RETIREMENT_ACTION:
+            left_to_others |= _select_keys(event, LEFT_TO_OTHERS)
+            left_to_others -= _select_keys(event, NO_LONGER_LEFT)
+            prefix = _EVENT_PREFIX.match(event.detail)  # only the detail names the retired host
             if prefix and prefix["host"] in events_by_host:
                 events_by_host[prefix["host"]].append(event)
         elif event.host in events_by_host:
             events_by_host[event.host].append(event)
-    return History(frozenset(exported), {host: _trace(host, events) for host, events in events_by_host.items()})
+    movements = {host: _trace(host, events) for host, events in events_by_host.items()}
+    return History(frozenset(exported), frozenset(left_to_others), movements)
 
 
 def find_delivered(vault: Vault) -> set[str]:

@@ -19,7 +19,7 @@ from __future__ import annotations
 import enum
 from collections.abc import Collection, Iterator, Mapping, Set
 from dataclasses import dataclass, replace
-from itertools import chain, product
+from itertools import chain
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
@@ -156,9 +156,6 @@ def _find_retired_certificates(
 
     outliving = _find_outliving(vault, archives, {key_id: host_by_key[key_id] for key_id in certified}, hosts)
     ended = certified - outliving
-    for host in {host_by_key[key_id] for key_id in ended}:
-        own = {key_id for key_id in host_by_key if host_by_key[key_id] == host}
-        ended -= _find_kept_in_shared_files(vault, archives, host, own, hosts)
     for certificate in certificates:
         if certificate.key_id in ended:
             host = host_by_key[certificate.key_id]
@@ -182,39 +179,13 @@ def _find_own_keys(vault: Vault, archives: Archives, hosts: Collection[str]) -> 
     return host_by_key
 
 
-def _find_kept_in_shared_files(
-    vault: Vault, archives: Archives, host: str, own: Set[str], hosts: Collection[str]
-) -> set[str]:
-    """Return those of a retired host's ``own`` keys that it has left in a file which another host may use.
-
-    That host has one of the retired host's keys at the same path, and may not know of a rotation yet. The retirement
-    leaves such a key's certificates valid (_incidents/foreign_keys.py).
-    """
-    certified = {certificate.key_id for certificate in holdings.find_certificates(vault, [host])[host]}
-    evidence = KeyEvidence(vault, certified.union(own), archives)
-    try:
-        holdings_by_key = holders.find_holders(evidence, hosts, [host], {})
-        locations = holders.find_proven_locations(evidence, host)
-    except AlgorithmUnavailable:  # this controller cannot verify a proof, so every step is shown
-        return set()
-
-    others = chain.from_iterable(by_host.values() for by_host in holdings_by_key.values())
-    located = [holding for holding in others if not holding.is_unlocated]
-    shared = set()
-    for key_id in own:
-        if any(holding.has_file(path) for holding, path in product(located, locations[key_id])):
-            shared.add(key_id)
-    if not shared:
-        return shared
-    return shared.difference(key_movements.read(vault, [host]).hosts[host].removed_in_retirement)
-
-
 def _find_outliving(
     vault: Vault, archives: Archives, host_by_key: Mapping[str, str], hosts: Collection[str]
 ) -> set[str]:
     """Return the keys that may be in use after their host's retirement: shared, exported or removed earlier."""
     shared = _find_shared(KeyEvidence(vault, host_by_key, archives), hosts)
     history = key_movements.read(vault, set(host_by_key.values()))
+    shared.update(history.left_to_others)
     outliving = set()
     for key_id, host in host_by_key.items():
         if key_id in shared or key_id in history.exported or key_id in history.hosts[host].removed:

@@ -86,6 +86,7 @@ class _Plan:
         volumes: A line for each LUKS volume that has a disk key.
         shared: By location, why a key stays on its token.
         kept_files: The key files that stay for other hosts.
+        unlogged: Pairs of key ID and detail, for the keys that are newly, or no longer, left to other hosts.
         keeps_state: Whether the state directory stays, because it may be another host's.
         missing: The declared locations at which the search has found no key.
         ca_keys: A line for each CA's key that stays.
@@ -102,6 +103,7 @@ class _Plan:
     volumes: list[str] = field(default_factory=list)
     shared: dict[str, token_removal.Obstacle] = field(default_factory=dict)
     kept_files: list[foreign_keys.KeptFile] = field(default_factory=list)
+    unlogged: list[tuple[str, str]] = field(default_factory=list)
     keeps_state: bool = False
     missing: list[str] = field(default_factory=list)
     ca_keys: list[str] = field(default_factory=list)
@@ -164,6 +166,10 @@ def run(task: ControllerTask[protocol.Options], inventory: foreign_keys.Inventor
         unseen_hosts.require_none(task.vault, survey, plan.locations, staying, inventory.read_declared)
 
     changed = bool(revoked.newly_revoked)
+    if plan.unlogged and (params["record"] or params["finish"]):
+        changed = True
+        if not task.check_mode:
+            task.log.write(key_movements.RETIREMENT_ACTION, "success", plan.unlogged)
     for host in hosts:
         if (params["record"] or params["finish"]) and not states[host].is_retired:  # 4
             _record_host_state(task, host, host_states.RETIRED)
@@ -217,9 +223,12 @@ def _plan_hosts(
         checked[host] = _plan_removal(task, survey, search, states, host, proven, declared or (), ownership, plan)
 
     retiring = [item.retiring for item in checked.values()]
-    for host, keys in ending_keys.classify(task.vault, survey, retiring, listed, states.keys()).items():
+    history = key_movements.read(task.vault, hosts)
+    kept_ids = {file.key_id for file in plan.kept_files}
+    for host, keys in ending_keys.classify(task.vault, survey, retiring, listed, states.keys(), history).items():
         ending = keys.ending - checked[host].spared
         plan.ending.update(ending)
+        plan.unlogged += _list_unlogged(history, keys.ending & kept_ids, ending)
         plan.outliving.update(keys.outliving)
         plan.outliving.update(checked[host].outliving)
         evidence = KeyEvidence(task.vault, ending, survey.archives)
@@ -231,6 +240,13 @@ def _plan_hosts(
     plan.requests = unwanted_requests.list_steps(unwanted_requests.find_of_hosts(task.vault, hosts))
     key_notes.add_certificates(task.vault, host_keys.list_certificates(search, plan.ending))
     return plan
+
+
+def _list_unlogged(history: key_movements.History, left: Set[str], ending: Set[str]) -> list[tuple[str, str]]:
+    """Return what the log lacks about the keys that are ``left`` to other hosts. The status relies on the log."""
+    entries = [(key_id, key_movements.LEFT_TO_OTHERS) for key_id in left - history.left_to_others]
+    entries += [(key_id, key_movements.NO_LONGER_LEFT) for key_id in ending & history.left_to_others]
+    return sorted(entries)
 
 
 def _inspect_storage(task: ControllerTask[protocol.Options], paths: list[str]) -> protocol.StorageReply:

@@ -16,7 +16,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import foreign_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unfinished_incidents
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
 
 
 @pytest.fixture
@@ -156,3 +157,30 @@ def test_an_exported_directory_is_a_network_share(site, mount, monkeypatch):
     mount(None)
     inside, outside = str(site.key_dir / "a.key"), f"{site.key_dir}2/a.key"
     assert mounts.classify([inside, outside]) == {inside: "network", outside: "system"}
+
+
+def list_keys_to_revoke(site: Site) -> set[str]:
+    with site.open_vault() as vault:
+        archives = read_survey(vault, site.firm.groups()).archives
+        steps = unfinished_incidents.find(vault, archives, site.host.hosts, {})
+    return {step.key_id for step in steps if step.certificate}
+
+
+def test_a_key_that_was_left_to_another_host_needs_no_revocation_until_it_ends(site, second):
+    item = add_certified_key(site, "key_agreement")
+    provision(site, second, item)
+    Path(item["key"]).unlink()
+    Path(item["certificate"]).unlink()
+    item["lost"] = "replace"
+    key_id = site.generate()
+    site.certify(item["key"], Path(item["certificate"]), "keyAgreement")
+    site.provision()
+
+    assert "the key stays for mail2" in " ".join(site.retire()["lines"])
+    assert list_keys_to_revoke(site) == set()
+    assert not site.retire(until="begin")["changed"]
+
+    site.retire(until="begin", is_gone=True)
+    assert list_keys_to_revoke(site) == {key_id}
+    site.retire(is_gone=True)
+    assert list_keys_to_revoke(site) == set()
