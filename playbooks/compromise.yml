@@ -39,12 +39,12 @@
         __keyops_step: ban
 
     - name: Revoke before the keys are replaced
-      ansible.builtin.import_tasks: tasks/revoke.yml
+      ansible.builtin.include_tasks: tasks/revoke.yml
       vars:
         __keyops_to_revoke: "{{ __keyops_compromise.to_revoke }}"
         __keyops_to_confirm: "{{ __keyops_compromise.to_confirm }}"
         __keyops_revocation_reason: "{{ __keyops_compromise.revocation_reason }}"
-        __keyops_revokes_now: "{{ keyops_revoke_first | default(false, true) }}"
+      when: keyops_revoke_first | default(false, true) | bool
 
 - name: Find the copies
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"

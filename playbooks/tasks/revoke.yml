@@ -4,7 +4,7 @@
 ---
 # Each issuer in the inventory revokes those certificates in __keyops_to_revoke that it has issued.
 # The user's own CAs also get __keyops_to_confirm, because their records may have been lost since the vault noted those.
-# The conditions are in the list, because Ansible evaluates the role's loop before any "when", and the issuers may need secrets.
+# The issuers are read only if there are certificates, because they may need secrets.
 - name: Revoke the certificates
   ansible.builtin.import_role:
     name: keyops.lifecycle.certify
@@ -14,4 +14,4 @@
     __keyops_revocations: >-
       {{ __keyops_all_issuers
          | keyops.lifecycle.revocation_offers(__keyops_to_revoke, __keyops_to_confirm, __keyops_revocation_reason, __keyops_of_banned_keys | default([]))
-         if __keyops_revokes_now | default(true) | bool and (__keyops_to_revoke + __keyops_to_confirm) | length > 0 else [] }}
+         if (__keyops_to_revoke + __keyops_to_confirm) | length > 0 else [] }}

@@ -32,6 +32,10 @@ HISTORIES = {
         fleet remote_ca=yes
         rotate limit=host2 key=key2
     """,
+    "a CA on another host revokes before the key is replaced": """
+        fleet remote_ca=yes
+        steal_key key=key1 revoke_first=yes
+    """,
 }
 LONG_HISTORIES = {
     "a person loses a device": """
