@@ -33,6 +33,8 @@ def _find_urgency(state: RotationState, key: PlannedKey) -> str:
     plan = key.plan
     if state.criteria.compromised or plan.is_banned:
         return "the compromised key stays in use until then"
+    if state.host.check_mode:  # the CA was not asked, and may have approved the request
+        return ""
     if key.row["not_after"] is None:
         return "its services have no certificate" if key.key in state.items.served else ""
     expires_soon = any(reason.is_overdue for reason in plan.renewable_reasons)

@@ -59,7 +59,7 @@ class Certify(Routine[Inputs]):
         rows = self._result.get("results", ())
         self._certification.update_rows(rows, csrs)
         rows = [row for row in rows if row["key"] not in self._certification.problems]
-        self._urgent = list(pending_requests.list_problems(rows, declared).values())
+        self._urgent = list(pending_requests.list_problems(rows, declared, self.run.play.check_mode).values())
 
     def build_result(self) -> TaskResult:
         found = [problems.find(self._result), self._certification.build_problem(), *self._urgent]

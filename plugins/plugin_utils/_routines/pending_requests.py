@@ -15,12 +15,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
 
-def list_problems(rows: Iterable[Mapping[str, Any]], declared: Sequence[Declaration]) -> dict[str, Problem]:
+def list_problems(
+    rows: Iterable[Mapping[str, Any]], declared: Sequence[Declaration], check_mode: bool
+) -> dict[str, Problem]:
     """Return a problem for each key whose service has no certificate, or whose certificate is about to expire.
 
     Args:
         rows: Those of key_certificate, after all errands.
     """
+    if check_mode:  # the CA was not asked, and may have approved them
+        return {}
     served = {item.key for item in declared if item.has_services}
     found = {}
     for row in rows:

@@ -164,7 +164,7 @@ class Provision(Routine[Inputs]):
         """Record a problem for each key that cannot wait for the CA's approval."""
         failed = self._result.get("uncertified", {})
         rows = [row for row in self._result.get("certified", {}).get("results", ()) if row["key"] not in failed]
-        self._failures += pending_requests.list_problems(rows, self._declared).values()
+        self._failures += pending_requests.list_problems(rows, self._declared, self.run.play.check_mode).values()
 
     def _describe_records(self, csrs: Sequence[WaitingCsr]) -> Mapping[str, Any]:
         keys = {csr.row["key"] for csr in csrs}

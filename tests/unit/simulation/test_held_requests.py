@@ -15,6 +15,7 @@ import pytest
 from issuers.new_fleet import NewFleet
 from issuers.openssl_ca import OpensslCa
 from key_files.post_quantum_files import compute_key_id
+from simulation import history
 from simulation.player.runs import Run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -159,6 +160,7 @@ def test_a_reference_that_a_shell_would_interpret_is_refused(site):
 def test_waiting_fails_if_a_service_has_no_certificate(site, playbook):
     site.succeed("provision")
     site.www["verify"] = {"port": 1}
+    assert "check mode does not ask the CA" in site.succeed(playbook, check_mode=True).screen
 
     outcome = site.run(playbook)
 
@@ -252,3 +254,10 @@ def test_the_request_of_a_compromised_hosts_successor_is_to_be_denied(site):
     status = _unwrap(site.run("status").screen)
     assert re.search(r"TO DENY at CA:? +web1:\S+www.key: request 2 ", status)
     assert "Have the CA deny" in status and "requests approved" not in status
+
+
+@pytest.mark.parametrize("option", ["", "denied=yes"])
+def test_the_simulation_follows_a_request_to_its_approval(option):
+    result = history.replay(history.parse(f"fleet always_preview=yes\nawait_approval {option}"))
+    assert result.promise is None, "\n".join([*result.trace, result.detail])
+    assert result.counts["approval: rotate ends after it"] == 1

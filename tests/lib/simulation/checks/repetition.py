@@ -44,7 +44,9 @@ def check_prediction(predicted: Transition, real: Transition) -> Iterator[str]:
         require(not real.outcome.succeeded, "6: --check fails wrongly", predicted.outcome.message)
     elif not real.outcome.succeeded and _is_predictable(predicted, real):
         require(False, "6: --check misses a failure", real.outcome.message)
-    if real.outcome.succeeded and real.run.playbook not in _REPORTS:
+    is_open = "check mode does not ask the CA whether it has decided" in predicted.outcome.screen
+    is_approved = is_open and "ca_answer" not in real.world.variables
+    if real.outcome.succeeded and real.run.playbook not in _REPORTS and not is_approved:
         detail = f"it reports changed={predicted.outcome.changed}; the run changes {_list_lasting_changes(real)}"
         require(predicted.outcome.changed == real.outcome.changed, "6: --check predicts", detail)
     result = "a failure" if not real.outcome.succeeded else "a change" if real.outcome.changed else "no change"
@@ -59,6 +61,13 @@ def _is_predictable(predicted: Transition, real: Transition) -> bool:
         return False  # its check mode says that it asks no CA, not even one on the controller
     if "there is no CRL of" in real.outcome.message and "check mode cannot tell whether" in predicted.outcome.screen:
         return False
+    if "a task of the issuer failed" in real.outcome.message:
+        return False  # check mode does not run the user's tasks
+    ca_answer = real.world.variables.get("ca_answer", "")
+    if ca_answer.startswith("pending") and "has waited for the CA's approval" in real.outcome.message:
+        return False
+    if ca_answer.startswith("denied") and "the CA has denied request" in real.outcome.message:
+        return False  # the denial is new; once a run has recorded it, check mode must predict it
     has_service_failed = "ServiceError" in real.outcome.output
     has_remote_ca_failed = "the CA on " in real.outcome.message or "cannot renew its CRL" in real.outcome.message
     has_ca_refused = "is never certified again" in real.outcome.message

@@ -56,12 +56,12 @@ def await_approval(simulation: Simulation, choices: Choices) -> None:
 def _run_until_approved(simulation: Simulation, run: Run, is_denied: bool) -> bool:
     """Run a playbook while its request waits, after a denial if so chosen, and after the approval."""
     variables = simulation.world.variables
-    variables["ca_answer"] = "pending {{ keyops_to_certify.reference or 'first' }}"
+    variables["ca_answer"] = "pending first"
     if "request first" not in simulation.run(run).screen:
         del variables["ca_answer"]
         return False  # something else has kept the run from the CA
 
-    variables["ca_answer"] = "pending {{ keyops_to_certify.reference or 'second' }}"
+    variables["ca_answer"] = "pending second"
     require("request first" in simulation.run(run).screen, "approval: submitted twice", str(run))
     if is_denied:
         variables["ca_answer"] = "denied no ticket"
@@ -71,19 +71,24 @@ def _run_until_approved(simulation: Simulation, run: Run, is_denied: bool) -> bo
         require("no ticket" in outcome.message, "approval: denial forgotten", outcome.message)
         remedies.follow(simulation, run, outcome)
     del variables["ca_answer"]
-    return simulation.run(run).succeeded
+    is_issued = simulation.run(run).succeeded
+    simulation.counts[f"approval: {run.playbook} ends after it"] += is_issued
+    return is_issued
 
 
 def write_task_files(world: World) -> dict:
     """Write the files that certify and revoke with the fleet's CA, and return the issuer that names them.
 
-    If the variable ``ca_answer`` is set, the CA leaves that line instead of a certificate.
+    If the variable ``ca_answer`` is set, the CA leaves that line instead of a certificate. A request that is
+    still pending keeps its reference.
     """
     ca = {"key": str(world.authority.key_path), "certificate": str(world.authority.certificate_path)}
     ca["vault"] = "{{ keyops_vault }}"
     csr = "{{ lookup('ansible.builtin.file', keyops_to_certify.request) }}"
     sign = {"keyops.lifecycle.signed_certificates": {**ca, "days": 90, "requests": [csr]}, "register": "signed"}
     answer = {"dest": "{{ keyops_to_certify.certificate }}", "content": "{{ signed.results[0].issued }}"}
+    is_still_pending = "keyops_to_certify.reference and ca_answer.startswith('pending')"
+    line = "{{ 'pending ' ~ keyops_to_certify.reference if " + is_still_pending + " else ca_answer }}"
     revocation = {
         **ca,
         "certificates": ["{{ keyops_to_revoke.certificate }}"],
@@ -93,7 +98,11 @@ def write_task_files(world: World) -> dict:
         "certify": [
             {**sign, "delegate_to": "localhost", "when": "ca_answer is not defined"},
             {"ansible.builtin.copy": answer, "when": "ca_answer is not defined"},
-            {"ansible.builtin.copy": {**answer, "content": "{{ ca_answer }}"}, "when": "ca_answer is defined"},
+            {
+                "ansible.builtin.copy": {**answer, "content": line},
+                "when": "ca_answer is defined",
+                "changed_when": False,
+            },
         ],
         "revoke": [{"keyops.lifecycle.revoked_certificates": revocation}],
     }
