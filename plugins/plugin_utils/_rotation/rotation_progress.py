@@ -80,6 +80,7 @@ class KeyProgress:
         awaited_request: The reference of that request, if the key has failed only because it cannot wait for it.
         is_confirmed: Its services have been observed with the key in use.
         is_served: The role services has been asked to bring the key's present files into service.
+        served_key_id: The ID of the key that was in use then.
         is_shown: Its plan has been printed.
         not_notified: By name, why a service of the key was not notified.
         awaited: The hosts of its shared HSM for which its switch waits.
@@ -97,6 +98,7 @@ class KeyProgress:
     awaited_request: str = ""
     is_confirmed: bool = False
     is_served: bool = False
+    served_key_id: str | None = None
     is_shown: bool = False
     not_notified: dict[str, str] = field(default_factory=dict)
     awaited: list[str] = field(default_factory=list)

@@ -135,6 +135,8 @@ def _request_notification(state: RotationState) -> None:
 
     for key in requests.served:
         progress.of(key).is_served = True
+        if key in state.planned:
+            progress.of(key).served_key_id = state.planned[key].row["key_id"]
     requests.handlers = state.params["handlers"] and bool(requests.announced)
 
 

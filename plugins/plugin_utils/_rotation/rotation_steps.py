@@ -35,6 +35,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotatio
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
 
 
+def forget_outdated_notifications(state: RotationState) -> None:
+    """Have a key's services notified again if another host or run has switched the key since their notification."""
+    for planned in state.select(NextStep.FINISH):
+        progress = state.progress.of(planned.key)
+        if progress.served_key_id != planned.row["key_id"]:
+            progress.is_served = False
+            progress.is_confirmed = False
+
+
 def switch(state: RotationState) -> bool:
     """Activate the successors that are ready, and complete the switches that an earlier run has begun.
 

@@ -226,6 +226,7 @@ def _repeat_if_overtaken(state: RotationState, work: Callable[[bool], None]) -> 
 def _execute(state: RotationState, peers: Peers, is_repeated: bool = False) -> None:
     if is_repeated:
         state.refresh(state.list_open())
+    rotation_steps.forget_outdated_notifications(state)
     rotation_steps.finish(state)  # 2
     ca_passes.defer(state, peers, only_finished=True)
     rotation_steps.continue_after_discarding(state)

@@ -126,6 +126,19 @@ def test_hosts_get_one_key_and_replace_it_together(simulation, name):
     assert "is stored in 2 locations" not in cluster.run("audit").output
 
 
+@pytest.mark.system
+@BOTH_KEYS
+def test_a_service_that_was_notified_before_another_host_switched_is_notified_again(simulation, name):
+    cluster, key_id = start(simulation, name, days=61)
+    # The first pass notifies the service, because its chain has changed.
+    certificate = Path(cluster.hosts[1].items[name]["certificate"])
+    certificate.write_text(certificate.read_text() * 2)
+
+    cluster.run("rotate")
+
+    cluster.assert_replaced(key_id)
+
+
 def test_switch_waits_for_a_host_outside_the_run_and_the_certificate_is_renewed(simulation):
     cluster, key_id = start(simulation, days=61)
     cluster.run("rotate", "host2")  # even a host that was ready in an earlier run must take part
