@@ -82,7 +82,8 @@ class RevocationStatus:
             remedy = "then give their serial numbers as keyops_revoked_by_hand"
             by_hand = offer(f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}.", "investigate")
             other = offer("Where the report names an issuer's error, correct that and run again instead.", "repeat")
-            steps.append(f"{by_hand} {other}")
+            former = offer("If a former issuer can revoke one, name it as an issuer again for one run.", "correct")
+            steps.append(f"{by_hand} {other} {former}")
         return steps
 
 
