@@ -489,7 +489,8 @@ def _build_not_wrappable_refusal(
         hand_over = offer("run the playbook agents, which hands the archive over", "run", playbook="agents")
         remedy = (
             f"To change the agents of a group, {hand_over}; until then, only "
-            f"the former agents can recover it. For another change, or if too many of them are in lost, {recover}"
+            f"the former agents can recover it. For another change, or if the group's option lost leaves them "
+            f"without a quorum, {recover}"
         )
     else:
         remedy = f"To archive it with these settings, {recover}"

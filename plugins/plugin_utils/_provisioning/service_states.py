@@ -133,10 +133,13 @@ def list_reached_units(name: str, action: str, results: Mapping[str, ServiceResu
     # The user may have given an alias, or no suffix.
     full_name = _get_property(results[name], "Id")
     units = [name, full_name] if full_name in results and full_name != name else [name]
-    for unit in units:  # also visits those that it appends
+    unvisited = list(units)
+    while unvisited:
+        unit = unvisited.pop(0)
         for part in _list_units(results[unit], _PROPAGATION[action]):
             if part in results and part not in units and _accepts(results[part], action):
                 units.append(part)
+                unvisited.append(part)
     return units
 
 

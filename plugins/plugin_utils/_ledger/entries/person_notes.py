@@ -110,7 +110,8 @@ def _encode(value: object) -> object:
 def _decode(kind: Any, value: object) -> Any:
     """Return the value of a type of person.py for its JSON form, or raise FormatError."""
     if kind in (str, int, bool):
-        if type(value) is not kind:
+        is_boolean_for_number = kind is int and isinstance(value, bool)
+        if not isinstance(value, kind) or is_boolean_for_number:
             raise FormatError(f"{_FORMAT}: a member has the wrong type")
         return value
 

@@ -98,7 +98,7 @@ def test_a_history_has_every_certificate_and_names_what_is_missing(station):
     twice, chainless, bare = package["keys"]
     for item in package["keys"]:
         os.unlink(item["certificate"])
-    twice["more_certificates"] = [station.certify(load(twice), "key_agreement") for _ in range(2)] + [station.ca]
+    twice["more_certificates"] = [station.certify(load(twice), "key_agreement") for _copy in range(2)] + [station.ca]
     chainless["more_certificates"] = [station.certify(load(chainless), "key_agreement")]
 
     (lacks_certificate,) = station.deliver(package)["warnings"]  # the first key brings the second one's CA

@@ -358,7 +358,8 @@ def test_keys_of_a_lost_unreleased_file_are_revoked_and_never_written_again():
 def test_keys_that_were_started_for_another_address_are_discarded():
     company = Company(ANNA)
     company.run(stage=Stage.STARTED)
-    (work,) = company.work.values()
+    assert len(company.work) == 1
+    work = next(iter(company.work.values()))
     work["keys"].update({"mail.key": "a" * 64, "sign.key": "b" * 64, "other.key": "c" * 64})
     # The station only claims the other two keys.
     company.observed["origins"] = {"a" * 64: {("station", "mail.key")}, "b" * 64: {("web1", "www.key")}}
