@@ -57,7 +57,7 @@ def theirs(corpus: Path) -> dict[str, discovering.FileContents]:
 
 @pytest.fixture(scope="module")
 def ours(corpus: Path) -> dict:
-    return discovering.look(corpus, passphrases=[PASSPHRASE], max_seconds=1800)  # for a busy machine
+    return discovering.look(corpus, passphrases=[PASSPHRASE])
 
 
 def test_every_private_key(theirs: dict, ours: dict) -> None:

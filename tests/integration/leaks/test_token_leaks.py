@@ -35,14 +35,15 @@ class Hunt:
         for name in ("story", "plays", "temporary", "remote"):
             (folder / name).mkdir()
         self.scene = story.Scene(folder / "story", token_scene.create_wrapping_agents(folder / "agents"))
-        self.host = token_scene.Host(self.scene, "mail1", ("card",))
+        self.host = token_scene.Host(self.scene, "mail1", ())
         places = {"ANSIBLE_LOG_PATH": "ansible.log", "TMPDIR": "temporary", "ANSIBLE_REMOTE_TMP": "remote"}
         environment = {name: str(folder / place) for name, place in places.items()}
         self.controller = local_play.Controller(
             folder / "plays", environment=self.host.store.environment | environment | local_play.OWN_PYTHON
         )
-        self.pins = {name: f"pin-of-{name}-{secrets.token_hex(6)}" for name in ("ops", "new", "so", "wrong")}
-        self.pins["card"] = self.host.pin
+        # Long PINs: the search also looks for halves, and four hexadecimal digits occur in a digest by chance.
+        self.pins = {name: f"pin-of-{name}-{secrets.token_hex(6)}" for name in ("ops", "new", "card", "so", "wrong")}
+        self.host.add_token("card", self.pins["card"])
 
     def play(self, *tasks: dict) -> None:
         """Run a play; its playbook, which has the PINs, goes."""

@@ -57,7 +57,7 @@ def test_parallel_hosts_get_one_token_and_one_key_and_switch_together(tmp_path, 
         """Run a playbook, and return the one key that all hosts' certificates then have."""
         status, output = site.play(f"ansible-playbook -i {inventory} keyops.lifecycle.{arguments}")
         assert status == 0, output
-        assert len(re.findall(f"{verb} ", output)) == len(HOSTS), output
+        assert len(re.findall(rf"{verb} (?=web\d pkcs11:|ok: )", output)) == len(HOSTS), output
         (key_id,) = {read_certified_key(tmp_path / host / "www.pem") for host in HOSTS}
         return key_id
 

@@ -124,7 +124,7 @@ def adopt(fleet, hosts):
     return Run("adopt", {"keyops_adopt_dir": f"{fleet.directory}/adopted"})
 
 
-#: These read no variable of a host outside the limit.
+#: These read no variable of a host outside the limit, except that deliver removes an archived key.
 ON_HOSTS = [
     rotate_unarchived,
     provision_in_batches,
@@ -165,27 +165,43 @@ def test_one_more_host_costs_the_same_in_a_larger_fleet(tmp_path: Path, scenario
     assert large.vault <= 2.3 * small.vault  # the search for the end of the log takes logarithmic time
 
 
+def measure_two_hosts(directory: Path, size: int, scenario: Scenario) -> tuple[Cost, set[str]]:
+    """Return the cost of a run that is limited to two hosts, and the hosts outside its limit."""
+    fleet = create_fleet(directory, size)
+    for host in fleet.names:
+        del fleet.hosts[host]["keyops_keys"]
+    # Archiving indexes the hosts that are new in the inventory, once.
+    for host in fleet.names[-4:]:
+        fleet.hosts[host]["keyops_keys"] = []
+    provide(fleet, fleet.names[-4:-2])
+
+    hosts = fleet.names[-2:]
+    cost = measure(fleet, replace(scenario(fleet, hosts), limit=",".join(hosts)))
+    return cost, set(fleet.names[:-2])
+
+
 @pytest.mark.full
 @pytest.mark.system
-@pytest.mark.parametrize("scenario", ON_HOSTS)
+@pytest.mark.parametrize("scenario", [scenario for scenario in ON_HOSTS if scenario is not deliver])
 def test_hosts_outside_the_limit_cost_nothing(tmp_path: Path, scenario: Scenario) -> None:
     costs = []
     for size in (20, 60):
-        fleet = create_fleet(tmp_path, size)
-        for host in fleet.names:
-            del fleet.hosts[host]["keyops_keys"]
-        # Archiving indexes the hosts that are new in the inventory, once.
-        for host in fleet.names[-4:]:
-            fleet.hosts[host]["keyops_keys"] = []
-        provide(fleet, fleet.names[-4:-2])
-
-        hosts = fleet.names[-2:]
-        cost = measure(fleet, replace(scenario(fleet, hosts), limit=",".join(hosts)))
-        assert set(cost.reads) <= {*hosts, "ca", "localhost"}
+        cost, outside = measure_two_hosts(tmp_path, size, scenario)
+        assert outside.isdisjoint(cost.reads)
         costs.append(cost)
     small, large = costs
     assert large.reads.total() == small.reads.total()
     assert large.vault == pytest.approx(small.vault, abs=10)  # a note is written again if its time has changed
+
+
+@pytest.mark.full
+@pytest.mark.system
+def test_removing_archived_keys_reads_each_further_host_once(tmp_path: Path) -> None:
+    """Any host's recovery groups may report an agent as lost."""
+    small, _outside = measure_two_hosts(tmp_path, 20, deliver)
+    large, _outside = measure_two_hosts(tmp_path, 60, deliver)
+    assert large.reads.total() - small.reads.total() == 60 - 20
+    assert large.vault == pytest.approx(small.vault, abs=10)
 
 
 @pytest.mark.system

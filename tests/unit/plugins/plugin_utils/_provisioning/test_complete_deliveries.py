@@ -91,6 +91,21 @@ def test_the_vault_adds_old_certificates_and_the_chain_of_a_replaced_ca(station:
     assert not station.export(station.item())["changed"]
 
 
+def test_an_issuer_that_another_key_of_the_file_brings_is_not_missed(station: Station) -> None:
+    station.drop_chain()
+    station.scene.generate(station.machine, "other.key")
+    station.scene.archive(station.machine, "other.key", key_owner="dora")
+    folder = station.folder
+    issuer = ["-CA", folder / "old.pem", "-CAkey", folder / "old.key"]
+    request = ["-key", folder / "other.key", "-subj", "/CN=other", "-config", "/dev/null"]
+    openssl("req", *request, *issuer, "-addext", "keyUsage=keyAgreement", "-out", folder / "other.pem")
+    item = station.item()
+    item["keys"].append({**station.item("other")["keys"][0], "chain": [str(folder / "old.pem")]})
+    warnings = station.export(item, vault=None)["warnings"]
+    assert station.count_certificates() == 3
+    assert not [warning for warning in warnings if "lacks the certificate" in warning]
+
+
 def test_an_unknown_issuer_is_named(station: Station) -> None:
     station.drop_chain()
     station.files.pair("other", "ec", "keyCertSign", subject="CA")
