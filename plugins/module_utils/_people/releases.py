@@ -1,10 +1,10 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Hand over the file and the page of a delivery exactly once, although either may be taken at any moment.
+"""Hand over the file and the page of a delivery exactly once, although either may be taken at any time.
 
 1. The record gets the two paths.
-2. Both are copied to hidden names beside those paths, which may be on another file system.
+2. Both are copied to hidden names in the directories of those paths, which may be on another file system.
 3. The record says that they are released. From then on nothing is copied.
 4. The page and then the file are renamed. A hidden name that is gone thus shows that its file was handed over.
 """

@@ -4,7 +4,7 @@
 """The working directory of a delivery: its key files, and in ``package/`` its file, its page and a record of both.
 
 The record is written after the file and the page, and has their digests, so a half-written package counts as none.
-They are in a subdirectory because a PKCS#12 file beside a key would be usage evidence that cannot be read.
+They are in a subdirectory because a PKCS#12 file in a key's directory would be usage evidence that cannot be read.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Record:
         request: A digest of the keys, recipient, profile and page for which it was written.
         digest: The SHA-256 digest of the PKCS#12 file; likewise ``page_digest``.
         file: The path to which the file is released, once that is chosen; likewise ``page``.
-        is_released: Whether both are staged beside those paths, or have been given their names.
+        is_released: Whether both are staged in the directories of those paths, or have been given their names.
     """
 
     request: str

@@ -112,7 +112,7 @@ def preserve_public_files(item: RotationPaths, old_key_id: str) -> None:
 
 
 def note_former_ca_key(item: KeyItem, switch: rotation_files.PendingSwitch) -> None:
-    """Record where a CA's old key is kept, unless it is a file that stays in its directory, where the CA looks."""
+    """Record where a CA's old key is kept, unless it is a file in the directory that the CA searches anyway."""
     path = item["certificate"]
     location = KeyLocation.of_item(item)
     if not path or (location.file and not item["rotation_dir"]):

@@ -353,7 +353,7 @@ class KeyLocation:
 
     @property
     def may_have_other_users(self) -> bool:
-        """Whether other hosts may use the very key that is here. Nobody uses a successor until it is activated."""
+        """Whether other hosts may use the key object at this location. A successor is unused until its switch."""
         return self.capabilities.can_be_shared_by_hosts and not self.is_successor
 
     @property

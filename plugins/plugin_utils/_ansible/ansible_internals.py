@@ -97,7 +97,7 @@ os.register_at_fork(after_in_child=gc.freeze)
 class _BeforeWorker:
     """A class attribute that is False, and calls the action's ``prepare_worker`` whenever it is read.
 
-    ``os.register_at_fork`` is no place for imports: Ansible holds a lock there, and a library that registers handlers
+    ``os.register_at_fork`` does not suit imports: Ansible holds a lock there, and a library that registers handlers
     of its own would get only the call after the fork.
     """
 

@@ -4,7 +4,7 @@
 
 """Compare the headers that a host reports with the keyslots that were recorded for it.
 
-The header's token is no evidence: it survives a change of the slot's passphrase. Nor is the device's name: a note
+The header's token proves nothing: it survives a change of the slot's passphrase. Nor does the device's name: a note
 whose device has another UUID describes an absent volume, which may return.
 """
 

@@ -90,7 +90,7 @@ def read_host(name: str, result: Any, declared: Sequence[Declaration] = ()) -> H
 
 
 def read_searched_host(name: str, result: Any) -> HostSurvey:
-    """Return the survey of a host that had to be searched, so that a result without a search is no answer."""
+    """Return the survey of a host that had to be searched. A result without a search counts as unanswered."""
     if not isinstance(result, Mapping) or not result:
         return HostSurvey.without_answer(name, "it was not searched")
     if not isinstance(result.get("searched"), Mapping):

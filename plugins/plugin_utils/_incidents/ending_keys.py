@@ -79,7 +79,7 @@ def classify(
     Args:
         survey: All archived keys.
         leaving: The hosts that count as retired, although the vault may not record that yet. It includes ``hosts``.
-        history: What the event log says about ``hosts``.
+        history: What the event log records about ``hosts``.
     """
     names = [host.name for host in hosts]
     certificates = holdings.find_certificates(vault, names)

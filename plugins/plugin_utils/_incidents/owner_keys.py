@@ -67,7 +67,7 @@ class OwnerKeys:
         key_ids: The owner's keys.
         certificates: The unexpired certificates to revoke.
         mentions: The unexpired certificates that have the owner's address, but are a server's, a CA's or a team's.
-        anonymous: The other unexpired certificates that identify nobody by an address.
+        anonymous: The other unexpired certificates that contain no address of a person.
         still_certified: The IDs of the keys that have an unexpired certificate which is not to be revoked.
         names: All owners and personal addresses that the vault and the inventory know, normalized.
     """
@@ -165,7 +165,7 @@ def list_same_address(known: KnownKeys, selected: OwnerKeys, owner: str) -> list
 def list_related(known: KnownKeys, selected: OwnerKeys) -> list[tuple[str, Certificate]]:
     """Return the certificates that may be the person's under another name, each with the owner of its key.
 
-    They identify nobody, and their keys have the same owner as a key that was selected only for its address.
+    They name no person, and their keys have the same owner as a key that was selected only for its address.
     """
     other_names = set()
     for certificate in selected.certificates:
@@ -181,7 +181,7 @@ def list_related(known: KnownKeys, selected: OwnerKeys) -> list[tuple[str, Certi
 
 
 def _list_unowned_keys(known: KnownKeys, item: OwnedItem) -> Iterable[str]:
-    """Yield the keys at an item's location that the vault attributes to nobody but the host, or the item's owner."""
+    """Yield the keys at an item's location that the vault attributes only to the host or the item's owner."""
     for key_id in known.list_keys_of(item):
         if known.latest[key_id].owner in (item.host, item.owner):
             yield key_id

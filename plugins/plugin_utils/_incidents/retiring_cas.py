@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep the keys of CAs on a retiring host: that their host is retired is no reason to destroy them.
+"""Keep the keys of CAs on a retiring host. Its retirement alone does not permit their destruction.
 
 A key is a CA's if that is shown for any of its copies. A waiver counts only in the item of that very key, and not for
 the item's predecessors or its successor.
@@ -42,7 +42,7 @@ class Division:
 def divide(
     vault: Vault, keys: Sequence[KeyToRemove], declared: Sequence[Declaration], is_issuer: Callable[[str], bool]
 ) -> Division:
-    """Separate the CA keys that there is no reason to destroy. ``declared`` has the host's items."""
+    """Separate the CA keys that must not be destroyed. ``declared`` has the host's items."""
     items = {item.key: item for item in declared}
     ca_ids = {
         str(item.key.key_id) for item in keys if _is_ca(item, items.get(item.declared.path, UNDECLARED), is_issuer)

@@ -5,7 +5,7 @@
 """Compare what was found at the declared key locations of hosts with what the vault records there.
 
 The audit passes what it has just seen, and the status what runs last saw. A location that was not inspected, or at
-which no key was ever in service, is no difference. All inputs are claims, so a difference is only reported.
+which no key was ever in service, is not listed. All inputs are claims, so a difference is only reported.
 """
 
 from __future__ import annotations

@@ -109,7 +109,7 @@ def _is_same_item(first: str, second: str) -> bool:
 
 
 def _is_successor(location: str, key: str) -> bool:
-    """Return whether the successor of ``key`` would be at this location, beside it or in a ``rotation_dir``."""
+    """Return whether the successor of ``key`` would be at this location, in its directory or a ``rotation_dir``."""
     rotation_dirs = (None, os.path.dirname(location))
     successors = [KeyLocation.parse(key).locate_successor(directory) for directory in rotation_dirs]
     return _identify(location) in map(_identify, successors)

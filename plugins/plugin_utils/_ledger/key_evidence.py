@@ -236,7 +236,7 @@ class KeyEvidence:
 
 
 def _find_earliest_note_time(archives: Archives) -> str:
-    """Return a time before which no location note names one of these keys, or "" if their records do not tell.
+    """Return a time before which no location note names one of these keys, or "" if their records show none.
 
     A key is noted only after its first record is stored.
     """

@@ -51,7 +51,7 @@ class Movements:
 
 @dataclass(frozen=True)
 class History:
-    """What the log says about keys.
+    """What the event log records about keys.
 
     Attributes:
         exported: The keys that any host has exported.

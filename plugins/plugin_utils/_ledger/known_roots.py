@@ -44,8 +44,8 @@ class KnownRoot:
     """The key of a root CA.
 
     Attributes:
-        subjects: Those of its root certificates.
-        places: Where it was generated or first seen, followed by the other places at which runs have seen it.
+        subjects: The subjects of its root certificates.
+        places: Where it was generated or first seen, followed by the other locations at which runs have seen it.
     """
 
     key_id: str

@@ -37,7 +37,7 @@ class Owner:
         former_owners: Those of the person's former owners that no other person has, normalized.
         related_ids: The IDs of the other people who have the given name.
         warnings: They name these people, and the former owners that were left out.
-        problem: Why an address selects nobody.
+        problem: Why an address selects no key owner.
     """
 
     name: str

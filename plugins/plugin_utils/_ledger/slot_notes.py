@@ -4,7 +4,7 @@
 
 """Record the tested keyslot of each disk key, in one journal for each host (docs/formats.md, "Disk keys").
 
-A note is created only after the key is archived and has opened its slot. A key without a note is no protection.
+A note is created only after the key is archived and has opened its slot. A key without a note does not count.
 """
 
 from __future__ import annotations

@@ -286,7 +286,11 @@ def _fail_for_displaced(
 def _find_conflicts(
     host: ManagedHost, items: Iterable[protocol.KeyItem], found: Mapping[str, str | None]
 ) -> dict[str, hsm_sharers.Conflict]:
-    """Return, by location, the conflicts with the items' sharers if the host finds these keys. None is no key."""
+    """Return, by location, the conflicts with the items' sharers.
+
+    Args:
+        found: By location, the ID of the key that the host finds there; None if it finds none.
+    """
     conflicts = [hsm_sharers.find_conflict(host, item, found[item["key"]]) for item in items if item["key"] in found]
     return {conflict.location: conflict for conflict in conflicts if conflict}
 

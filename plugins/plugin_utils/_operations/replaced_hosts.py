@@ -4,7 +4,7 @@
 
 """Warn a new host that gets its own key where a former host had another key of the same owner.
 
-It is no refusal, because the other host may be alive in another inventory. The vault has no index by owner, so all
+It only warns, because the other host may be in use in another inventory. The vault has no index by owner, so all
 records are read, but only for a host's first archive with an owner other than itself. One worker does it for the run.
 """
 

@@ -87,7 +87,7 @@ def list_certified_owners(items: Iterable[OwnedItem]) -> dict[str, str]:
 
 
 def find_departed(vault: Vault | None, items: Sequence[OwnedItem]) -> dict[OwnedItem, str]:
-    """Return the items that belong to somebody who has left, each with that person's name."""
+    """Return the items whose key owner has left, each with that owner's name."""
     people: set[str] = set()
     for item in items:
         people |= item.people

@@ -70,7 +70,7 @@ def keep(
 
 
 def warn_of_new_owner(ownership: Ownership, former_owner: str) -> list[str]:
-    """Return a warning if a key passes from one person to another. A host is no person."""
+    """Return a warning if a key passes from one person to another. Owners that are hosts are ignored."""
     owners = (former_owner, ownership.owner)
     is_same = owner_spellings.normalize(former_owner) == owner_spellings.normalize(ownership.owner)
     if ownership.host in owners or is_same:

@@ -4,7 +4,7 @@
 
 """Turn the keys of deliveries into files that can be taken. The order ensures that a key leaves the station once.
 
-1. The station writes the file and the page in the working directory, where nobody takes them.
+1. The station writes the file and the page in the working directory, from which they are not taken.
 2. The export is logged, and the delivery's note names the file. From now on, these keys enter no other file.
 3. The key files are removed. That of a decryption key stays unless today's agents can recover it; so does the file.
 4. The station moves the file and the page to where they are taken, and the note says so.

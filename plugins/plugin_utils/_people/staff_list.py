@@ -4,7 +4,7 @@
 
 """Read ``keyops_people``: a CSV file on the controller, or a list of dictionaries.
 
-- A person with a mistake has no row, and holds back nobody else. All mistakes are reported at once.
+- A person with a mistake has no row, and blocks no other person. All mistakes are reported at once.
 - Other columns may be confidential, so no message quotes their cells.
 """
 

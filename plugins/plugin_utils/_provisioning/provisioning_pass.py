@@ -86,7 +86,7 @@ class PassSettings:
     Attributes:
         ca_obstacles: See ``Certification``.
         fatal_at_first: The errors that are fatal in step 1.
-        may_declare: Tells what the inventory declares, if the pass may generate a root.
+        may_declare: A test of what the inventory may declare, if the pass may generate a root.
     """
 
     archiving: key_archive.ArchiveSettings = field(repr=False)

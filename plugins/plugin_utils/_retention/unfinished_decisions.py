@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Tell whether a decision was carried out as far as it can be, and what to do if it was not."""
+"""Report whether a decision was carried out as far as it can be, and what to do if it was not."""
 
 from __future__ import annotations
 

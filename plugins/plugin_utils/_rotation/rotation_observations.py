@@ -160,7 +160,7 @@ def _apply_held_request(state: RotationState, key: str, observed: ObservedKey) -
 
 
 def _apply_ca_change(state: RotationState, key: str, observed: ObservedKey) -> None:
-    """Note whether a key's certificate is from a former CA. Until the CA has answered, the last finding stands."""
+    """Note whether a key's certificate is from a former CA. Until the CA has answered, keep the last result."""
     if key not in state.progress.dependants or key not in state.planned:
         return
     inspected = state.planned[key].inspected

@@ -119,7 +119,7 @@ class Progress:
         recorded: By key reference, whether this run has ``archived`` or ``registered`` a key that the vault lacked.
         retries: The groups of rejected keys that have yet to be tried apart from the others.
         errors: By subject, the problems that are no single key's.
-        outdated: The keys whose services or copies were out of date when the run began, until the role is told.
+        outdated: The keys whose services or copies were out of date when the run began, until that is reported.
         crls: Whether a task must renew the CRL of a CA on a token or another host.
         disks: The rows of disk_keys, once it has run.
         shared: For each key on a shared HSM, the ID of the successor that this host is ready for; or empty. Check mode

@@ -200,7 +200,7 @@ def _excuse_unreadable(state: RotationState) -> None:
 
 
 def _evaluate_refusals(state: RotationState) -> None:
-    """Stop the keys whose issuer's tasks have failed. That is no failure if another run has replaced the key."""
+    """Stop the keys whose issuer's tasks have failed. Report no failure if another run has replaced the key."""
     first_key_ids = {row["key"]: row["key_id"] for row in state.progress.results}
     for key in state.list_open():
         refusal = state.progress.of(key).refusal

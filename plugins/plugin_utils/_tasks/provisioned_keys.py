@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The controller side of provisioned_keys: generate, archive and certify a host's keys, and look after its disks.
+"""The controller side of provisioned_keys: generate, archive and certify a host's keys, and enrol its disks.
 
 1. Skip the keys of owners who have left, and check that keys can be archived.
 2. Run one pass for the keys (_provisioning/provisioning_pass.py), without the missing ones whose items have mistakes or
@@ -175,7 +175,7 @@ def _skip_departed(task: _Task, owned: Sequence[declared_owners.OwnedItem]) -> _
 
 
 def _list_offline_cas(task: _Task) -> list[str]:
-    """Return and report the keys of the offline CAs that are in use. Their absence is no loss, so none is generated."""
+    """Return and report the keys of the offline CAs that are in use. They may be absent, so none is generated."""
     keys = []
     for item in task.params["generate"]:
         if item["usage"] != "certificate_signing" or item["state"] != "present":

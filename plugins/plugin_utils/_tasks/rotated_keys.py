@@ -212,7 +212,7 @@ def _record_disks(state: RotationState, disks: Outcome[disk_keys.Row]) -> None:
 
 
 def _repeat_if_overtaken(state: RotationState, work: Callable[[bool], None]) -> None:
-    """Call ``work``, and again for the other keys if another run has changed some. Its argument tells which it is."""
+    """Call ``work(False)``. If another run has changed some keys meanwhile, call ``work(True)`` for the others."""
     is_repeated = False
     while True:
         try:

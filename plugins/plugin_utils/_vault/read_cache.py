@@ -6,7 +6,7 @@
 
 - Records and notes never change and are never destroyed. One that exists is remembered for the whole task.
 - That an object is missing, or that any other object exists, is remembered only until the next synchronization point
-  (_sync_points.py). So whoever writes and then checks for a conflict (ADR 0005) gets the vault's own answer.
+  (_sync_points.py). So code that writes and then checks for a conflict (ADR 0005) gets the vault's own answer.
 - Listings, events and the contents of destructible objects are never remembered.
 - Of the task's own writes, only notes are remembered. An archive is confirmed from what the vault returns.
 """

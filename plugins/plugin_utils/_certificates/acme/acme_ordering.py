@@ -135,7 +135,7 @@ def _may_refuse_replacement(response: AcmeResponse) -> bool:
     """Return whether an order may have failed because of its member ``replaces``.
 
     A server refuses to replace a certificate twice, or one of another account or other names, and only the first has an
-    error type of its own (RFC 9773 section 5). A rate limit is no such refusal, although it applies to a renewal
+    error type of its own (RFC 9773 section 5). A rate limit does not count, although it applies to a renewal
     outside the suggested window. Neither is an outage. An order without the member would leave the CA unaware that the
     certificate is replaced.
     """
