@@ -1035,3 +1035,250 @@ releases:
     - taken-back.yml
     - tokens.yml
     release_date: '2027-01-01'
+  1.4.0:
+    changes:
+      bugfixes:
+      - A CA's former key that ``rotate`` moves to ``rotation_dir`` still revokes,
+        signs its CRL, and stays in ``ca_file`` and ``crl_file``. A former root stays
+        in ``ca_file`` while its certificates are valid, even if its CRL has expired.
+      - A CRL with a new entry is backdated like any other, so a host whose clock
+        is behind the CA's accepts it. An entry is dated no later than its CRL.
+      - A credential that the vault server has refused is tried only once in a run.
+        Before, every host repeated the login, which locked the AppRole for 15 minutes.
+        The error names the lockout, and how to end it.
+      - A replaced CRL, report, escrow deposit or other output keeps its ACL and extended
+        attributes, as keys and certificates do. An attribute that cannot be copied
+        causes a warning.
+      - After the name of a CA was corrected, servers with ``crl_file`` rejected its
+        certificates. They are now due, and the CA signs a CRL under its former name
+        until they have expired.
+      - If root is denied access to another user's directory, as on NFS with ``root_squash``,
+        the error names that user for ``become_user``.
+      - The playbooks ``request``, ``recover_data``, ``hold`` and ``decide`` name
+        the keys that have one of the owner's addresses but another owner.
+      - agents - a finished run names former agents who keep a quorum, whatever the
+        reason.
+      - agents - after a group has lost its quorum, the report names the keys that
+        only another group can recover, and that must be archived again.
+      - agents, prove - a destroyed key that a backup has brought back no longer fails
+        the proofs of the agents who joined later.
+      - archive - the failure for an outdated archive of a key that was imported with
+        ``through_memory`` returns its ``remedies``.
+      - audit - a key that was delivered or removed, then recovered, and then lost
+        is reported as lost.
+      - audit - a missing key (KL055) is only ``medium`` if another audited host declares
+        and has it, as in a failover cluster.
+      - audit - every result in ``audit.sarif`` has a physical location, without which
+        GitHub's code scanning rejects the whole file. A finding that is not about
+        a file is at ``hosts/HOST`` or ``vault``.
+      - audit - failed for a CRL that had been renewed without the vault. It now reads
+        the CRL in the default ``records`` of a CA on the controller. An expiry that
+        only the vault shows (KL053) is ``medium``.
+      - audit - once the key of an incomplete record (KL028) is archived again, the
+        remedy is to accept the finding.
+      - audit - the finding for a CA's missing key (KL055) names the option ``offline``.
+      - audit, provision, retire_host - a key counts as a predecessor only under the
+        name that a rotation gives it. A path or URI that merely contains the first
+        digits of its key ID no longer hides that a replaced key is in use again.
+      - ca_file, crl_file - a CA that does not answer, or whose CRL is unusable, keeps
+        its entries and no longer blocks those of the other CAs.
+      - ca_file, crl_file - a root or CRL that is dropped is named, and the former
+        file is kept. That of a CA's former key stays while a valid certificate depends
+        on it.
+      - compromise - a token key that the compromised host has used without a certificate,
+        and that another host has registered, is no longer overlooked. The report
+        asks whether to ban it.
+      - crl_file - a CRL that is not valid yet by the member's clock no longer replaces
+        one that works.
+      - deliver - a key with ``destroy_unarchived`` stays on the station if its export,
+        or the export's password, is encrypted to a key that would be lost with the
+        delivery.
+      - deliver - an archived key stays on the station, with a warning, if only a
+        key of the same delivery can open its export.
+      - deliver, rotate, retire_host - a key that takes another's place between the
+        check and the removal is kept.
+      - key_export - a PKCS#12 file or a token gets every certificate of each key
+        and their chains, so that old mail opens after a renewal. The vault keeps
+        the chains of decryption keys. A warning names what is missing, or what a
+        card cannot hold. An earlier file that lacks certificates is written again
+        if its keys are still on the host; a generated password then changes.
+      - key_export and deliver - an export that fails no longer holds back the others.
+      - key_recovery - a key that is recovered to a new path is expected there at
+        once. If it was lost again before the next archive, ``provision`` generated
+        another key in its place.
+      - playbooks - if ``keyops_expected_heads`` cannot be evaluated, a controller
+        that remembers heads from an earlier run warns and continues.
+      - private_key - a host without recovery groups removes an archived key only
+        if the agents of the inventory can recover it, as ``status`` judges. Agents
+        whom any host's groups report as lost do not count.
+      - private_key - if ``regenerate`` cannot replace a key because its URI has ``id=``,
+        the error says to remove that.
+      - provision - if a root's item moves to another host or location before its
+        key does, the key is reported as lost. A second root of that name was generated,
+        and members then rejected the fleet's certificates. Copy the key with its
+        certificate and records, or set ``lost`` to ``replace``.
+      - provision and rotate - there is no warning if a CA omits a common name that
+        the certificate has as an alternative DNS name, as Let's Encrypt's profiles
+        ``tlsserver`` and ``shortlived`` do.
+      - recover - a key that was imported with ``through_memory`` can be archived
+        again after one of its groups has lost its quorum.
+      - retire_host - a certificate is not revoked if another host is known to use
+        its key, even without a certificate of its own.
+      - retire_host - a full disk on the controller no longer causes a traceback for
+        a key on a token.
+      - retire_host - a key file that another host may use on shared storage stays,
+        and the report names that host.
+      - retire_host - a key that the vault knows only as another host's stays. If
+        the host's address leads to another host's machine, the run fails before it
+        changes anything. The report lists the declared keys that were not found.
+      - retire_host - an encrypted old key is read with the passphrase of its item,
+        also if the item's own key is missing.
+      - retire_host - the certificate of a banned key is revoked with the reason ``keyCompromise``
+        instead of ``cessationOfOperation``.
+      - rotate - ``keyops_rotation is changed`` and ``keyops_rotation.instructions``
+        cover all passes of a run. An idle pass overwrote them.
+      - rotate - a CA whose only member is down still renews its CRL.
+      - rotate - on a shared HSM, a service that the run had already notified of another
+        change is notified again after the switch. It could keep the old key.
+      - rotate - an ACME order still names the certificate that it replaces after
+        a rate limit, or if renewal information was unavailable. The manual says how
+        often to run for ``shortlived``.
+      - rotate - only warns of an absent card or token whose keys have no services
+        and nothing to renew.
+      - rotate, audit, compromise - an offline root's host is not required when a
+        root that the inventory has dropped, or its CRL, expires.
+      - rotate, key_rotation_info - an installed certificate is due if it is not valid
+        yet on the clocks of both the controller and the host.
+      - rotate, key_rotation_info - an old key is removed, and a released disk key
+        replaced, only when the period has passed on both clocks.
+      - rotate, provision, key_certificate, key_rotation - a certificate that is more
+        than an hour from being valid on the host's clock no longer replaces one that
+        is valid there. With the controller's clock ahead, a server got a certificate
+        that was not valid yet, and lost its old key. The failure has the new remedy
+        ``correct_clock``.
+      - schedule - the example alert for certificates always fired for six-day certificates.
+        If you have copied it, copy the two new rules.
+      - services - a part of a systemd unit without a process counts as reloaded only
+        if it is in the unit's ``PropagatesReloadTo``. For a key without ``verify``,
+        any other running part causes a warning, and is listed as not notified.
+      - signed_certificates - a CA with name constraints no longer refuses a permitted
+        IP address because it is also the common name. It issues the certificate without
+        that common name, which OpenSSL and GnuTLS would reject.
+      minor_changes:
+      - Commands that take a key owner accept an address that only one person in ``keyops_people``
+        has had, and otherwise list the IDs. ``key_archive_info`` returns the owner
+        as ``key_owner``.
+      - The issuers ``adcs`` and ``tasks`` can wait for a CA's approval. Each CSR
+        is submitted once, later runs fetch the result, and a denied request is submitted
+        again only when the operator asks. ``status`` and ``keyops_result`` show the
+        requests that wait. ``compromise``, ``retire_host`` and ``people`` name those
+        that the CA must deny.
+      - The new playbook and role ``people`` give the people of a list, such as a
+        CSV file, their keys for S/MIME, EFS or a VPN. Each person gets a PKCS#12
+        file, and the help desk an encrypted page with its password. Later runs follow
+        renewals, changed names and departures. After a new or lost device, a quorum
+        returns all of a person's decryption keys in one file.
+      - The playbooks warn of files that the lookup ``password`` has written into
+        the installed collection, where an upgrade would delete them.
+      - all modules - over SSH, the steps of a task share one process on the host,
+        which saves time there and on the controller. ``keyops_reuse_process=false``
+        starts Python for each step instead.
+      - deliver - a warning names a person's certificate that has none of the requested
+        addresses, for example because Dogtag has put a placeholder there.
+      - key_certificate, signed_certificates - warn if Java or GnuTLS rejects a new
+        certificate, because it takes the common name, such as a user's, for a host
+        name that the CA's name constraints forbid.
+      - key_export - with the new option ``allow_banned``, an export returns a banned
+        decryption key to its owner, for reading old mail.
+      - keyops_issuer - ``examples/freeipa`` has task files that request and revoke
+        certificates at FreeIPA. They were not run.
+      - keyops_issuer - ``tasks`` also accepts ``certify`` and ``revoke``, two task
+        files. ``compromise``, ``retire_host`` and ``people`` run the second on the
+        controller, for each certificate that the vault notes as ordered from that
+        issuer. Adding it rotates no key.
+      - keyops_issuer - the issuer ``adcs`` obtains certificates from Active Directory
+        Certificate Services through its web enrolment, with a password or Kerberos.
+        It requires ``requests-ntlm`` or ``requests-gssapi`` on the controller, and
+        was tested only against a stand-in.
+      - keyops_keys - the option ``crl_ca`` limits ``crl_file`` to the CRL of one
+        CA, for etcd and Node, which read only the first of a file.
+      - keyops_keys, csr - in the ``names`` or ``subject`` of a CA, ``{key_id}`` becomes
+        the first 16 digits of the key's ID, so that each key of the CA has its own
+        name. Java and rustls need that to use a ``crl_file`` after the CA has got
+        a new key, and a run warns when that file gets a second key's CRL under one
+        name. In other names, the text stays as it is.
+      - playbooks - the closing summary starts with totals and ends with the next
+        step. It is plain text, so that its commands can be copied.
+      - playbooks - without ``keyops_serial``, an error gives one ``fatal:`` line,
+        and the recap no longer counts the host as rescued. If one of Ansible's own
+        tasks fails, the summary and ``keyops_result`` refer to that line instead
+        of repeating it, and ``keyops_result`` has the class ``HostError``.
+      - provision, rotate, adopt and audit - a certificate with ``digitalSignature``
+        for only ``serverAuth``, perhaps with ``clientAuth``, is for TLS also if it
+        adds ``dataEncipherment`` or ``nonRepudiation``, as the stock server profiles
+        of Dogtag and FreeIPA do. ``certificate_tls_key_exchange=never`` refuses it.
+        If an earlier release has refused such a certificate, remove the file that
+        the error names.
+      - report - The page lists people and recoveries, and groups like findings.
+      - schedule - a job that runs ``people`` logs and exports the numbers of people
+        who are listed, have a change or have a problem.
+      - status - names the members whose ``crl_file`` lacks a current CRL, also in
+        ``certificates.outdated_crls``.
+      - status, audit - Report when delivered certificates expire, including those
+        that earlier releases have delivered through ``keyops_exports``. The audit
+        has the new findings KL059 (medium) for such a certificate and KL060 (low)
+        for a person's file or page that was not taken, and two new metrics.
+      - status, audit - show what a compromise, a retirement or a departure still
+        lacks, such as the revocation of a stolen key's certificate, until it is done.
+        This includes incidents that earlier releases recorded. The status lists the
+        steps under "Next", and the audit reports them as KL058 (medium). Record a
+        revocation at another CA with ``keyops_revoked_by_hand``.
+      - vault - requests to a vault server take less CPU time, and ``provision`` and
+        ``rotate`` wait for fewer of them in sequence.
+      release_summary: The playbook ``people`` gives everyone on a staff list their
+        mail keys, and follows renewals, new names, lost devices and departures. The
+        release also adds an issuer for AD CS, requests that wait for a CA's approval,
+        and shorter output, and runs over SSH take less time. To upgrade from 1.3.0,
+        run ``vault`` (for a vault server) and then ``provision``.
+      security_fixes:
+      - After a CA got a new key under the same name, GnuTLS accepted a revoked certificate
+        again, because it keeps only one CRL for each issuer name. Each key of a CA
+        now lists the revocations of its other keys with that name.
+    fragments:
+    - adcs-issuer.yml
+    - ca-names.yml
+    - cheaper-runs.yml
+    - compare-clocks.yml
+    - complete-deliveries.yml
+    - delivered-certificates-in-reports.yml
+    - existing-plays.yml
+    - former-ca-keys-and-names.yml
+    - held-requests.yml
+    - moved-roots.yml
+    - owners-by-address.yml
+    - people.yml
+    - predecessor-names.yml
+    - propagated-reloads.yml
+    - readable-output.yml
+    - recovered-to-new-path.yml
+    - refused-login.yml
+    - release.yml
+    - remedies.yml
+    - removal-evidence.yml
+    - replaced-files-keep-attributes.yml
+    - retired-banned-keys.yml
+    - retirement-and-other-holders.yml
+    - root-squash.yml
+    - sarif-locations.yml
+    - short-lived-acme-certificates.yml
+    - stock-server-profiles.yml
+    - tasks-revoke.yml
+    - trust-files.yml
+    - unfinished-incidents.yml
+    - unopenable-delivery.yml
+    objects:
+      role:
+      - description: Give the people of a list their keys, and keep them current
+        name: people
+        namespace: null
+    release_date: '2027-01-02'
