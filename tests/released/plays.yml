@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 # The settings of `make released-plays` (README.md).
 ---
-last_release: "d78ad33"
+last_release: "0221bc5"
 
 # The private variables and the tasks that a test names, and what takes their place today.
 private_names:
@@ -132,6 +132,7 @@ differences:
 # The files in tests/integration and tests/unit/roles that test through ansible-playbook.
 tests:
   - test_acme_fleet
+  - test_adcs_plays
   - test_audit
   - test_audit_disks
   - test_audit_folder
@@ -162,7 +163,10 @@ tests:
   - test_offline_root
   - test_openbao_acme
   - test_openbao_duties
+  - test_openssl_ca
   - test_outcomes
+  - test_output_length
+  - test_people_guide
   - test_pkcs12_folder
   - test_policy
   - test_recover_data
@@ -171,6 +175,7 @@ tests:
   - test_removal_plays
   - test_resharing
   - test_retention
+  - test_reused_process
   - test_revocation
   - test_runner_jobs
   - test_schedule
