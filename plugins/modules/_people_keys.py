@@ -39,6 +39,9 @@ options:
     description: The variable C(keyops_rotate_ahead).
     type: str
     default: 30d
+  before:
+    description: The variable C(keyops_rotate_before).
+    type: str
   keep_valid:
     description: The variable C(keyops_people_keep_valid).
     type: bool
@@ -153,6 +156,7 @@ ARGUMENT_SPEC = {
     "plaintext_pages": {"type": "bool", "default": False},
     "directory": {"type": "path"},
     "ahead": _options.DECLARED_KEYS["ahead"],
+    "before": {"type": "str"},
     "keep_valid": {"type": "bool", "default": False},
     "departures": {"type": "int"},
     "resend": {"type": "list", "elements": "str", "default": []},

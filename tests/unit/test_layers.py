@@ -422,9 +422,11 @@ PLAIN_READS = {
     "chosen_certificates.read_claims": {"_operations"},
     "departures.list_unfinished": {"_people"},
     "engine_mounts.read": {"_certificates"},
+    "entry_issuers.read": {"_status"},
     "fresh_successors.find": {"_rotation"},
     "handover_notes.read": {"_membership"},
     "issuer_notes.read": {"_rotation", "issuer_kinds"},
+    "issuer_notes.read_by_digest": {"_certificates"},
     "managed_keys.find_undeclared": {"_rotation"},
     # The status and the audit show the sightings.
     "observed_cas.read_all": {"_status"},

@@ -71,6 +71,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     plaintext_pages: bool
     directory: str | None
     ahead: str
+    before: str | None
     keep_valid: bool
     departures: int | None
     resend: list[str]
@@ -120,6 +121,8 @@ class Station(TypedDict):
     waiting: list[str]
     #: By file name, the SHA-256 fingerprint of each certificate in CERTIFICATES; empty if the file has none.
     certificates: dict[str, str]
+    #: By the location of a key in a working directory, the path of the note that its certificate was refused.
+    refusals: dict[str, str]
 
 
 class PackedKey(TypedDict):

@@ -214,6 +214,8 @@ class DeliveredSummary(TypedDict):
     to_replace_count: int
     to_replace: list[DeliveredRow]
     next_to_expire: list[DeliveredRow]
+    #: The IDs of all people whose valid certificates are not from their present issuer.
+    former_ca: list[str]
     held_requests: list[HeldRequestRow]
 
 

@@ -11,10 +11,11 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import refused_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
@@ -55,7 +56,19 @@ def _inspect(layout: Layout, request: protocol.InspectRequest) -> protocol.Stati
         work=work,
         waiting=waiting,
         certificates=address_book.read_fingerprints(layout),
+        refusals=_find_refusals(layout, work.values()),
     )
+
+
+def _find_refusals(layout: Layout, directories: Iterable[protocol.Work]) -> dict[str, str]:
+    refusals = {}
+    for directory in directories:
+        for location in directory["keys"]:
+            certificate = f"{os.path.splitext(location)[0]}.pem"
+            note = refused_certificates.build_note_path(layout.state_dir, certificate)
+            if os.path.lexists(note):
+                refusals[location] = note
+    return refusals
 
 
 def _pack(layout: Layout, request: protocol.PackRequest, check_mode: bool) -> FlowResult[None, protocol.PackRow]:

@@ -41,9 +41,9 @@ def add(
 
 
 def _find_expiring(delivered: Deliveries) -> Iterator[Finding]:
-    """Yield a finding for each certificate whose renewal is late. The incident's findings cover bans."""
+    """Yield a finding for each certificate whose renewal is late. Other findings cover bans and archives."""
     for row in filter(deliveries.needs_successor, delivered.rows):
-        if row["state"] in ("banned", "revoked"):
+        if row["state"] in ("banned", "revoked", "unrecoverable"):
             continue
         kind = "signing" if row["signs"] else "encryption"
         verb = "expired" if row["state"] == "expired" else "expires"

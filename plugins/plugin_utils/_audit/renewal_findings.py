@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_pl
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_reasons
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     InstalledCertificate,
-    KeyOptions,
+    KeyFacts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
@@ -26,9 +26,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedKey,
     ObservedValidity,
 )
-
-#: A key's options affect the remedy, but not whether its certificate is overdue.
-_ANY_OPTIONS = KeyOptions(key="")
 
 
 def find_overdue_certificates(
@@ -53,7 +50,7 @@ def _evaluate_certificate(
         return None
 
     criteria = planner.get_criteria(key.host)
-    reasons = due_reasons.find_certificate_reasons(_ANY_OPTIONS, certificate, criteria)
+    reasons = due_reasons.find(KeyFacts(certificate=certificate), criteria)
     if certificate.end <= criteria.now:
         kind = finding_kinds.CERTIFICATE_EXPIRED
         verb = "expired"

@@ -10,14 +10,17 @@ Rotation acts on it, provisioning warns, and the audit reports what is overdue.
 from __future__ import annotations
 
 import datetime
+import time
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
 
 #: The default of ``keyops_rotate_ahead``.
 DEFAULT_AHEAD = datetime.timedelta(days=periods.DEFAULT_AHEAD_DAYS)
 #: A shorter lifetime is renewed halfway, so that one missed daily run is harmless.
 _SHORT_LIFETIME = datetime.timedelta(days=10)
+#: The option ``before`` may come from another clock. If it is at most this far in the future, the task waits for it.
+_MAX_CLOCK_SKEW = datetime.timedelta(seconds=5)
 _HOUR = datetime.timedelta(hours=1)
 _DAY = datetime.timedelta(days=1)
 
@@ -72,6 +75,26 @@ def read_ahead(period: str, now: datetime.datetime) -> datetime.timedelta:
     """Convert the option ``ahead``, such as ``30d`` or ``2mo``, to a duration; raise OptionError if it is invalid."""
     check_period("ahead", period)
     return periods.add_period(now, period) - now
+
+
+def read_before(text: str) -> datetime.datetime:
+    """Parse the option ``before``, the time before which keys count as too old; wait if it is a few seconds ahead.
+
+    A later time is refused, because new keys would be due again on every run until then.
+    """
+    try:
+        before = times.parse(text)
+    except FormatError as error:
+        raise OptionError(f"before: {error}") from error
+
+    remaining = before - times.now()
+    if remaining > _MAX_CLOCK_SKEW:
+        raise OptionError(
+            f"before: {text} is in the future (it is now {times.format_time(times.now())}), so keys would be rotated "
+            "again on every run until then; specify a time in the past"
+        )
+    time.sleep(max(remaining.total_seconds(), 0))
+    return before
 
 
 def check_period(option: str, period: str) -> None:

@@ -2,12 +2,17 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find the reasons why a key or its certificate must be replaced. due_dates.py has the rule for validity periods."""
+"""Answer whether a key is still fit to be current, with one list of named checks for hosts and people.
+
+The checks only give reasons. _rotation/key_plans.py decides what they mean for a host, _people/delivery_plans.py for a
+person, and _status/deliveries.py reports them for delivered keys. due_dates.py has the rule for validity periods.
+"""
 
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterator
+import enum
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
@@ -17,11 +22,46 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import CaChange
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
-    HostFacts,
     InstalledCertificate,
+    KeyFacts,
     KeyOptions,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
+
+
+class Check(enum.Enum):
+    """The name of a check that a key can fail."""
+
+    NAMED = enum.auto()
+    GENERATED_BEFORE = enum.auto()
+    ALGORITHM = enum.auto()
+    USAGE_PERIOD = enum.auto()
+    BANNED = enum.auto()
+    REVOKED = enum.auto()
+    ARCHIVE_LOST = enum.auto()
+    ARCHIVE_SIGNS = enum.auto()
+    UNCERTIFIED = enum.auto()
+    POSTDATED = enum.auto()
+    EXPIRY = enum.auto()
+    CHAIN_EXPIRY = enum.auto()
+    CA_REVOKED = enum.auto()
+    CA_CHANGED = enum.auto()
+    CA_LIMITS = enum.auto()
+    ROLLED_BACK = enum.auto()
+    RENEWAL_REQUESTED = enum.auto()
+    ISSUER_CHANGED = enum.auto()
+    PLACEHOLDER = enum.auto()
+
+
+#: The key is trustworthy, but the operator or the policy wants another.
+OUTDATED = frozenset({Check.NAMED, Check.GENERATED_BEFORE, Check.ALGORITHM, Check.USAGE_PERIOD})
+#: The key may be stolen, so a new certificate for it is not enough.
+EXPOSED = frozenset({Check.BANNED, Check.REVOKED})
+#: Data that is encrypted to the key cannot be recovered from the vault.
+UNRECOVERABLE = frozenset({Check.ARCHIVE_LOST, Check.ARCHIVE_SIGNS})
+#: A new certificate for the same key ends these.
+OF_CERTIFICATE = frozenset(Check) - OUTDATED - EXPOSED - UNRECOVERABLE
 
 
 @dataclass(frozen=True)
@@ -33,68 +73,103 @@ class Reason:
         futility: Why a renewal would not help, with the remedy; empty if it would.
     """
 
+    check: Check
     text: str
     is_overdue: bool = False
     futility: str = ""
 
 
-ROLLED_BACK = Reason("its new certificate was rolled back")
+def find(key: KeyFacts, criteria: Criteria) -> list[Reason]:
+    """Return a reason for each check that a key fails, in the order of ``Check``."""
+    reasons: list[Reason] = []
+    for check_key in (_check_selection, _check_algorithm, _check_usage_period, _check_exposure, _check_archive):
+        reasons += check_key(key, criteria)
+    if key.certificate:
+        for check in (_check_start, _check_expiry, _check_chain_expiry, _check_ca, _check_renewal, _check_issuer):
+            reasons += check(key, key.certificate, criteria)
+    elif key.options.can_certify:
+        reasons.append(Reason(Check.UNCERTIFIED, "it has no certificate"))
+    return reasons
 
 
-def find_key_reasons(
-    options: KeyOptions, host: HostFacts, generated: datetime.datetime | None, criteria: Criteria
-) -> Iterator[Reason]:
-    """Yield the reasons why a key must be replaced, and not only its certificate: by request, age or algorithm."""
-    if host.key_id and host.key_id.startswith(tuple(criteria.key_ids)):
-        yield Reason("its key ID was named")
-    if criteria.before and generated and generated < criteria.before:
-        yield Reason(f"it was generated before {times.format_time(criteria.before)}")
-    if options.algorithm and options.algorithm != host.algorithm:
-        yield Reason(f"its algorithm is {host.algorithm}, and {options.algorithm} is wanted")
+def select(reasons: Iterable[Reason], checks: Collection[Check]) -> list[Reason]:
+    """Return the reasons that these checks have given."""
+    return [reason for reason in reasons if reason.check in checks]
 
-    if not criteria.policy or not generated:
+
+def _check_selection(key: KeyFacts, criteria: Criteria) -> Iterator[Reason]:
+    if key.key_id and key.key_id.startswith(tuple(criteria.key_ids)):
+        yield Reason(Check.NAMED, "its key ID was named")
+    if criteria.before and key.generated and key.generated < criteria.before:
+        yield Reason(Check.GENERATED_BEFORE, f"it was generated before {times.format_time(criteria.before)}")
+
+
+def _check_algorithm(key: KeyFacts, _criteria: Criteria) -> Iterator[Reason]:
+    wanted = key.options.algorithm
+    if wanted and wanted != key.algorithm:
+        yield Reason(Check.ALGORITHM, f"its algorithm is {key.algorithm}, and {wanted} is wanted")
+
+
+def _check_usage_period(key: KeyFacts, criteria: Criteria) -> Iterator[Reason]:
+    if not criteria.policy or not key.generated:
         return
-    rule = criteria.policy.get_rules(host.usage).get("originator_usage_period")
+    rule = criteria.policy.get_rules(key.usage).get("originator_usage_period")
     if not rule:
         return
-    end = periods.add_period(generated, rule.value)
-    if due_dates.compute_due_time(generated, end, criteria.ahead) <= criteria.now:
-        is_overdue = due_dates.compute_overdue_time(generated, end, criteria.ahead) <= criteria.now
+    end = periods.add_period(key.generated, rule.value)
+    if due_dates.compute_due_time(key.generated, end, criteria.ahead) <= criteria.now:
+        is_overdue = due_dates.compute_overdue_time(key.generated, end, criteria.ahead) <= criteria.now
         period = f"{rule.value}, {rule.source}" if rule.source else rule.value
-        yield Reason(f"its usage period ({period}) ends at {times.format_time(end)}", is_overdue)
+        yield Reason(Check.USAGE_PERIOD, f"its usage period ({period}) ends at {times.format_time(end)}", is_overdue)
 
 
-def find_certificate_reasons(
-    options: KeyOptions, certificate: InstalledCertificate | None, criteria: Criteria, key_id: str = "ID"
-) -> Iterator[Reason]:
-    """Yield the reasons why an existing key needs a new certificate. ``key_id`` is only for remedies."""
-    if certificate is None:
-        if options.can_certify:
-            yield Reason("it has no certificate")
-        return
+def _check_exposure(key: KeyFacts, _criteria: Criteria) -> Iterator[Reason]:
+    if key.is_banned:
+        yield Reason(Check.BANNED, "it is banned as compromised")
+    elif key.certificate and key.certificate.revocation is RevocationCause.OWN:
+        yield Reason(Check.REVOKED, RevocationCause.OWN.value)
 
+
+def _check_archive(key: KeyFacts, _criteria: Criteria) -> Iterator[Reason]:
+    if key.archive_defect is ArchiveDefect.SIGNS:
+        yield Reason(Check.ARCHIVE_SIGNS, key.archive_defect.value)
+    elif key.archive_defect:
+        yield Reason(Check.ARCHIVE_LOST, key.archive_defect.value)
+
+
+def _check_start(_key: KeyFacts, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:
     if certificate.is_postdated(criteria.now):
-        yield Reason(f"its certificate is not valid before {times.format_time(certificate.not_before)}")
-    yield from _find_leaf_expiry(options, certificate, criteria)
-    yield from _find_chain_expiry(options, certificate, criteria)
+        start = times.format_time(certificate.not_before)
+        yield Reason(Check.POSTDATED, f"its certificate is not valid before {start}")
+
+
+def _check_ca(key: KeyFacts, certificate: InstalledCertificate, _criteria: Criteria) -> Iterator[Reason]:
     if certificate.revocation is RevocationCause.OF_CA:
-        yield Reason(certificate.revocation.value)
+        yield Reason(Check.CA_REVOKED, certificate.revocation.value)
     elif certificate.ca_change in (CaChange.SAME_ROOT, CaChange.RENAMED):
-        yield Reason(certificate.ca_change.value)
+        yield Reason(Check.CA_CHANGED, certificate.ca_change.value)
     elif certificate.ca_change in (CaChange.OTHER_ROOT, CaChange.RENAMED_ROOT):
-        yield Reason(certificate.ca_change.value, futility=_explain_kept_root(key_id))
-    if options.changed_limits:
-        yield Reason(f"its certificate lacks the declared {' and '.join(options.changed_limits)}")
+        yield Reason(Check.CA_CHANGED, certificate.ca_change.value, futility=_explain_kept_root(key.key_id))
+
+
+def _check_renewal(key: KeyFacts, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:
+    """Yield the reasons for which the inventory, a service or the CA wants an early renewal."""
+    if key.options.changed_limits:
+        yield Reason(Check.CA_LIMITS, f"its certificate lacks the declared {' and '.join(key.options.changed_limits)}")
     if certificate.is_restored:
-        yield ROLLED_BACK
+        yield Reason(Check.ROLLED_BACK, "its new certificate was rolled back")
     if certificate.renew_after and certificate.renew_after <= criteria.now:
-        yield Reason(f"its CA asks for renewal from {times.format_time(certificate.renew_after)}")
-    if certificate.issuer_id and options.issuer_id and certificate.issuer_id != options.issuer_id:
-        issuer = escape_controls(certificate.issuer_id)
-        text = f"its certificate is from the issuer {issuer}, and {options.issuer_id} is wanted"
-        yield Reason(text, futility=placeholders.KEPT_ROOT if certificate.is_own_root else "")
-    elif certificate.is_placeholder and options.replaces_placeholder:
-        yield Reason("its certificate is a self-signed placeholder")
+        start = times.format_time(certificate.renew_after)
+        yield Reason(Check.RENEWAL_REQUESTED, f"its CA asks for renewal from {start}")
+
+
+def _check_issuer(key: KeyFacts, certificate: InstalledCertificate, _criteria: Criteria) -> Iterator[Reason]:
+    wanted = key.options.issuer_id
+    if certificate.issuer_id and wanted and certificate.issuer_id != wanted:
+        text = f"its certificate is from the issuer {escape_controls(certificate.issuer_id)}, and {wanted} is wanted"
+        yield Reason(Check.ISSUER_CHANGED, text, futility=placeholders.KEPT_ROOT if certificate.is_own_root else "")
+    elif certificate.is_placeholder and key.options.replaces_placeholder:
+        yield Reason(Check.PLACEHOLDER, "its certificate is a self-signed placeholder")
 
 
 def _explain_kept_root(key_id: str) -> str:
@@ -104,23 +179,25 @@ def _explain_kept_root(key_id: str) -> str:
     )
 
 
-def _find_leaf_expiry(options: KeyOptions, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:
+def _check_expiry(key: KeyFacts, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:
     """Yield a reason if the certificate itself expires soon."""
     start = certificate.not_before
     end = certificate.not_after
     if criteria.now < due_dates.compute_due_time(start, end, criteria.ahead):
         return
     is_overdue = due_dates.compute_overdue_time(start, end, criteria.ahead) <= criteria.now
-    yield Reason(f"its certificate expires at {times.format_time(end)}", is_overdue, _explain_ca_expiry(options, end))
+    futility = _explain_ca_expiry(key.options, end)
+    yield Reason(Check.EXPIRY, f"its certificate expires at {times.format_time(end)}", is_overdue, futility)
 
 
-def _find_chain_expiry(options: KeyOptions, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:
+def _check_chain_expiry(key: KeyFacts, certificate: InstalledCertificate, criteria: Criteria) -> Iterator[Reason]:
     """Yield a reason if a CA certificate in the chain expires before the certificate, and within its lead time."""
     end = certificate.end
     lead_time = due_dates.compute_lead_time(certificate.not_before, certificate.not_after, criteria.ahead)
     if end == certificate.not_after or criteria.now < end - lead_time:
         return
 
+    options = key.options
     futility = _explain_ca_expiry(options, end)
     # A CA that outlasts one of its cross-signed certificates sends that until it expires.
     may_resend = options.issuer_not_after is None or certificate.issuer_id == options.issuer_id
@@ -130,7 +207,8 @@ def _find_chain_expiry(options: KeyOptions, certificate: InstalledCertificate, c
             remedy = offer("Put the CA's current chain into", "update_chain", path=options.certificate)
             futility += f". {remedy} {options.certificate}"
     is_overdue = end - lead_time / 2 <= criteria.now
-    yield Reason(f"a CA certificate in its chain expires at {times.format_time(end)}", is_overdue, futility)
+    text = f"a CA certificate in its chain expires at {times.format_time(end)}"
+    yield Reason(Check.CHAIN_EXPIRY, text, is_overdue, futility)
 
 
 def _was_just_sent(certificate: InstalledCertificate, lead_time: datetime.timedelta, criteria: Criteria) -> bool:

@@ -14,6 +14,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import CaChange
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 
 if TYPE_CHECKING:
@@ -161,6 +162,7 @@ class VaultFacts:
     Attributes:
         generated: The time of the key's first record.
         banned: The time at which the key was banned as compromised.
+        archive_defect: Why no quorum will release the key's archive.
         successor_generated: The time of the successor's first record.
         is_successor_banned: The successor is banned, too.
         is_successor_departed: The successor was generated for a person who has left.
@@ -179,6 +181,21 @@ class VaultFacts:
     using_hosts: tuple[str, ...] = ()
     former_hosts: tuple[str, ...] = ()
     token_refusal: KeyopsError | None = None
+    archive_defect: ArchiveDefect | None = None
+
+
+@dataclass(frozen=True)
+class KeyFacts:
+    """What due_reasons.py checks of a host's key or a person's. A fact that is left out gives no reason."""
+
+    options: KeyOptions = KeyOptions(key="")
+    key_id: str = ""
+    algorithm: str | None = None
+    usage: str | None = None
+    generated: datetime.datetime | None = None
+    is_banned: bool = False
+    archive_defect: ArchiveDefect | None = None
+    certificate: InstalledCertificate | None = None
 
 
 @dataclass(frozen=True)

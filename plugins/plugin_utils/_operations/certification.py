@@ -16,6 +16,7 @@
    files stay, and an event is logged if there is a vault. Hosts that share a decryption key install the same
    certificate (shared_certificates.py). One from a banned or revoked CA is dropped (revoked_issuers.py).
 6. A refused certificate is kept on the host, and not ordered again until the CSR or the issuer changes.
+   If it allows an archived key to sign, that key is frozen (_ledger/signing_certificates.py).
 7. The CA may hold a request for approval, or deny it. Neither is submitted again (held_orders.py).
 
 A failure of one item never stops the others. The task fails at the end, and names each.
@@ -63,6 +64,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     certificate_failures,
     certificate_plans,
+    email_addresses,
     held_orders,
     issuers,
     issuing,
@@ -82,6 +84,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     holders,
     host_claims,
     prefetching,
+    signing_certificates,
     standing,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
@@ -201,6 +204,7 @@ def certify(job: Certification, inspection: HostReply[None, protocol.InspectionR
     if not host.check_mode:
         has_new_refusal = any(plan.refusal and not plan.refusal_note for plan in plans)
         _record_issued_certificates(host, plans)  # first, because the vault must know all that were issued
+        warnings += _freeze_signing_keys(host, plans)
         warnings += open_requests.record(host.vault, host.name, held_orders.list_findings(plans))
         plans = revoked_issuers.refuse(host.vault, host.name, plans)
         plans = _share_certificates(host, plans)
@@ -429,13 +433,26 @@ def _record_issued_certificates(host: ManagedHost, plans: Sequence[CertificatePl
             known_certificates.append(known)
         issuer_id = plan.item["issuer_id"]
         is_nonsigning = plan.csr is not None and plan.csr.usage in NONSIGNING
-        if plan.new_certificate and issuer_id and (is_nonsigning or registry.relies_on_notes(issuer_id)):
-            issuer_ids[certificate.facts.der] = issuer_id
+        if plan.new_certificate and issuer_id:
+            may_leave_host = is_nonsigning or email_addresses.parse(certificate.facts.der)
+            if may_leave_host or registry.relies_on_notes(issuer_id):
+                issuer_ids[certificate.facts.der] = issuer_id
         chains.append(_list_delivered_chain(plan))
     are_new = all(plan.refused_certificate is None for plan in plans)  # a refused one is found again by each run
     key_notes.add_certificates(host.vault, known_certificates, are_new)
     issuer_notes.add(host.vault, issuer_ids)
     ca_chains.add(host.vault, host.name, filter(None, chains))
+
+
+def _freeze_signing_keys(host: ManagedHost, plans: Sequence[CertificatePlan]) -> list[str]:
+    """Freeze the archived keys whose refused certificates allow signing, and return warnings."""
+    refused_csrs = [plan.csr for plan in plans if plan.csr and plan.refusal]
+    key_ids = {csr.content.key_id for csr in refused_csrs if csr.usage in NONSIGNING}
+    if host.vault is None or not key_ids:
+        return []
+    certificates = signing_certificates.find(host.vault, host.name, key_ids)
+    signing_certificates.raise_alarms(host.vault, host.log, certificates)
+    return signing_certificates.list_warnings(host.vault, certificates)
 
 
 def _list_delivered_chain(plan: CertificatePlan) -> list[bytes]:

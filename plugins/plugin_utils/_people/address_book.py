@@ -10,9 +10,10 @@ from collections.abc import Iterator, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, unexpired_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, DeliveredKey, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import delivery_plans, file_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 
 
@@ -48,18 +49,17 @@ def _has_left(run: PeopleRun, person: Person) -> bool:
 
 
 def _list_usable(run: PeopleRun, person: Person, addressees: Mapping[str, str]) -> Iterator[DeliveredKey]:
-    """Yield the person's taken keys that are not revoked, and whose addresses have not passed to another person."""
+    """Yield the person's taken keys that are usable, and whose addresses have not passed to another person."""
     if _has_left(run, person):
         return
-    people = run.observed.people
-    ending = {revocation.key_id for revocation in person.revocations}
+    criteria = Criteria(run.observed.now)
     never_arrived = bool(person.orders) and person.orders[-1].kind is Cause.RESEND
     for delivery, key in person.find_taken().values():
         if never_arrived and delivery.number < person.current_from:
             continue
-        is_ended = key.key_id in ending or key.key_id in people.banned or key.key_id in people.revoked
+        reasons = delivery_plans.find_reasons(delivery, key, run.observed, criteria)
         has_own_addresses = all(addressees.get(address, person.id) == person.id for address in delivery.addresses)
-        if has_own_addresses and not is_ended:
+        if has_own_addresses and not delivery_plans.is_unusable(person, key, reasons):
             yield key
 
 

@@ -26,8 +26,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     observed_certificates,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    archive_defects,
     certificate_standing,
-    freeze_standing,
     records,
     standing,
 )
@@ -93,7 +93,7 @@ class ArchivedKeys:
         """Return, for each entry that has one, the key of a row's history whose valid certificate lasts longest."""
         key_ids = set(self.list_history(row.id, row.former_owners))
         key_ids -= standing.find_banned(self._vault, key_ids)
-        key_ids -= freeze_standing.find_frozen(self._vault, key_ids).keys()
+        key_ids -= archive_defects.find(self._vault, key_ids).keys()
         adopted: list[DeliveredKey] = []
         for entry in entries:
             candidates = []

@@ -7,11 +7,14 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_reasons
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.due_reasons import Check, Reason
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
     CESSATION,
     Cause,
@@ -27,6 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inpu
 _SAME_RENEWAL = datetime.timedelta(days=1)
 #: For this long after a delivery's start, another run may still create its working directory, which must stay known.
 _LONGEST_RUN = datetime.timedelta(days=1)
+#: A key that fails one of these checks is replaced at once, and its certificate is no longer published.
+_UNUSABLE = due_reasons.EXPOSED | due_reasons.UNRECOVERABLE
 
 
 def observe(person: Person, observed: Observed) -> Person:
@@ -74,15 +79,39 @@ def withdraw(person: Person, deliveries: Iterable[Delivery]) -> Person:
 
 
 def withdraw_invalid(person: Person, observed: Observed) -> Person:
-    """Withdraw the deliveries that have a banned key, unless it was already banned when their file was written."""
+    """Withdraw the deliveries with an unrecoverable new key, or a key that was banned after their file was written."""
     invalid = []
     for delivery in person.deliveries:
         key_ids = {key.key_id for key in delivery.keys if not key.was_banned}
         if not delivery.has_file:
             key_ids = {request.key_id for request in delivery.held}
-        if not key_ids.isdisjoint(observed.people.banned):
+        if not key_ids.isdisjoint(observed.people.banned) or _has_unrecoverable_key(delivery, observed):
             invalid.append(delivery)
     return withdraw(person, invalid)
+
+
+def _has_unrecoverable_key(delivery: Delivery, observed: Observed) -> bool:
+    """Return whether a defective archive ends a delivery. A released file stays if it may have a key's last copy."""
+    if delivery.is_history or delivery.stage is Stage.TAKEN or list_signing_refusals(delivery, observed):
+        return False
+    work = observed.get_work(delivery)
+    key_ids = [key.key_id for key in delivery.keys] + list(work["keys"].values() if work else ())
+    defects = {observed.facts.defects.get(key_id) for key_id in key_ids} - {None}
+    is_unreleased = delivery.is_in_progress and work is not None and not work["is_released"]
+    return ArchiveDefect.SIGNS in defects or (bool(defects) and is_unreleased)
+
+
+def list_signing_refusals(delivery: Delivery, observed: Observed) -> list[str]:
+    """Return the paths of the station's notes that the CA has certified a delivery's archived keys for signing.
+
+    The delivery waits until the operator removes them. Otherwise each run would order another such certificate.
+    """
+    work = observed.get_work(delivery)
+    notes = []
+    for location, key_id in work["keys"].items() if work else ():
+        if observed.facts.defects.get(key_id) is ArchiveDefect.SIGNS and location in observed.station["refusals"]:
+            notes.append(observed.station["refusals"][location])
+    return notes
 
 
 def withdraw_stranded(person: Person, observed: Observed) -> Person:
@@ -156,20 +185,39 @@ def start(person: Person, cause: Cause, observed: Observed) -> Person:
 def _find_causes(person: Person, wanted: Wanted, observed: Observed, time: datetime.datetime) -> dict[str, Cause]:
     """Return, by entry, why the person needs a new key at this time."""
     current = person.find_current()
-    ended = {revocation.key_id for revocation in person.revocations}
+    criteria = Criteria(time, wanted.ahead, before=wanted.before)
     causes = {}
     for entry in wanted.entries:
         if entry not in current:
             causes[entry] = _explain_missing_key(person)
             continue
         delivery, key = current[entry]
-        if key.key_id in ended or key.key_id in observed.people.banned or key.key_id in observed.people.revoked:
+        reasons = find_reasons(delivery, key, observed, criteria)
+        if is_unusable(person, key, reasons):
             causes[entry] = Cause.MISSING
         elif delivery.name != person.name or set(delivery.addresses) != set(person.addresses):
             causes[entry] = Cause.CHANGED
-        elif _compute_due_time(key, wanted) <= time:
+        elif _is_due(key, reasons, observed):
             causes[entry] = Cause.DUE
     return causes
+
+
+def find_reasons(delivery: Delivery, key: DeliveredKey, observed: Observed, criteria: Criteria) -> list[Reason]:
+    """Return why a delivered key is not fit to be current."""
+    return due_reasons.find(observed.facts.describe(observed.people, delivery, key), criteria)
+
+
+def is_unusable(person: Person, key: DeliveredKey, reasons: Iterable[Reason]) -> bool:
+    """Return whether others must stop using a key, for one of these reasons or because it is about to be revoked."""
+    is_ending = any(revocation.key_id == key.key_id for revocation in person.revocations)
+    return is_ending or any(due_reasons.select(reasons, _UNUSABLE))
+
+
+def _is_due(key: DeliveredKey, reasons: Sequence[Reason], observed: Observed) -> bool:
+    """Return whether a usable key is replaced. A person must import each file, so a new issuer alone is no cause."""
+    helpful = {reason.check for reason in reasons if not reason.futility}
+    has_expired = key.not_after <= observed.timestamp
+    return has_expired or Check.EXPIRY in helpful or helpful >= {Check.ISSUER_CHANGED, Check.GENERATED_BEFORE}
 
 
 def _explain_missing_key(person: Person) -> Cause:
@@ -182,10 +230,6 @@ def _explain_missing_key(person: Person) -> Cause:
     if person.orders and person.orders[-1].created >= last_supplied:
         return person.orders[-1].kind
     return Cause.RETURNED
-
-
-def _compute_due_time(key: DeliveredKey, wanted: Wanted) -> datetime.datetime:
-    return due_dates.compute_due_time(times.parse(key.not_before), times.parse(key.not_after), wanted.ahead)
 
 
 def _compute_spec(person: Person, entries: Iterable[str], wanted: Wanted) -> str:

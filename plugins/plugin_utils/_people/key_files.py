@@ -30,8 +30,8 @@ def remove(
     """Remove the keys at these locations, and return by location why a key has stayed.
 
     Args:
-        unarchived: The locations of undelivered keys without an archive. They were never certified, so nothing is
-            encrypted to them, and a policy that requires archives does not keep them.
+        unarchived: The locations of undelivered keys without a usable archive. They were never published, so nothing
+            is encrypted to them, and a policy that requires archives does not keep them.
     """
     if not removals:
         return {}

@@ -82,7 +82,8 @@ def _remove_keys(run: PeopleRun, ended: Sequence[tuple[Person, Delivery]]) -> No
         return
 
     archives = KeyEvidence(run.host.vault, [removal.key_id for removal in removals.values()]).archives
-    unarchived = [key for key, removal in removals.items() if removal.evidence and removal.key_id not in archives]
+    recoverable = archives.keys() - run.observed.facts.defects.keys()
+    unarchived = [key for key, removal in removals.items() if removal.evidence and removal.key_id not in recoverable]
     for location, error in key_files.remove(run, removals, unarchived).items():
         run.record_problem(owners[location], error)
 

@@ -14,8 +14,10 @@ from functools import cached_property
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Station, Work
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.delivered_keys import DeliveredFacts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, DeliveredKey, Delivery
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import StaffList
 
 
@@ -28,6 +30,7 @@ class Wanted:
         ahead: How long before its expiry a certificate is due.
         orders: What the operator asks for named people, with the ``reason``.
         confirmed_departures: The number of departures that the operator has confirmed, or None.
+        before: The keys from before this time are replaced if their certificates are a former CA's.
     """
 
     staff: StaffList
@@ -36,6 +39,7 @@ class Wanted:
     orders: Mapping[str, Cause] = field(default_factory=dict)
     reason: str = ""
     confirmed_departures: int | None = None
+    before: datetime.datetime | None = None
 
 
 @dataclass(frozen=True)
@@ -51,6 +55,8 @@ class Observed:
         origins: By the ID of each key in a working directory, the hosts and locations at which it was proven.
         owners_with_keys: The normalized owners of archived keys. It is complete only if the list has new rows.
         adoptable: By normalized ID, the keys that a person already has, and that may count as current.
+        facts: The issuers of the keys, and the defects of their archives.
+        signing_certificates: Those that a CA has issued for archived keys.
     """
 
     now: datetime.datetime
@@ -63,6 +69,8 @@ class Observed:
     origins: Mapping[str, Collection[tuple[str, str]]] = field(default_factory=dict)
     owners_with_keys: Collection[str] = ()
     adoptable: Mapping[str, Sequence[DeliveredKey]] = field(default_factory=dict)
+    facts: DeliveredFacts = field(default_factory=DeliveredFacts)
+    signing_certificates: Sequence[Certificate] = ()
 
     @property
     def timestamp(self) -> str:

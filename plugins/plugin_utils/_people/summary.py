@@ -14,8 +14,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders, unfit_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import delivery_steps
 
 _MAX_NAMED_PEOPLE = 10
 _DELIVERIES = {
@@ -23,7 +24,7 @@ _DELIVERIES = {
     Cause.DUE: "New file, because a certificate is due",
     Cause.CHANGED: "New file, for a new name or address",
     Cause.RETURNED: "New file, after a return",
-    Cause.MISSING: "New file, for a key that is newly required, banned or revoked",
+    Cause.MISSING: "New file, for a key that is newly required, banned, revoked or unrecoverable",
     Cause.RESEND: "New file, in place of one that never arrived",
     Cause.NEW_DEVICE: "New file, for a new device",
     Cause.LOST_DEVICE: "New file, after a lost device",
@@ -99,6 +100,10 @@ def format_lines(run: PeopleRun) -> list[str]:
         lines.append(
             f"No longer listed, and nothing is revoked ({len(vanished)}): {join_first(vanished, _MAX_NAMED_PEOPLE)}"
         )
+    former = unfit_keys.list_with_former_ca(run)
+    if former:
+        lines.append(f"With certificates of a former CA ({len(former)}): {join_first(former, _MAX_NAMED_PEOPLE)}")
+        lines.append(f"To move them before they are due, run: {delivery_steps.format_move(run.host.inventory)}")
     lines += run.progress["instructions"]
     lines += [f"Next: {step}" for step in _list_next_steps(run, totals)]
     return [escape_controls(line) for line in lines]

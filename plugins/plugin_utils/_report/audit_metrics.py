@@ -89,7 +89,7 @@ def _format_delivery_metrics(audit: Outcome) -> Iterator[str]:
     samples = [({"state": state}, count) for state, count in deliveries.count_states(rows).items()]
     yield from _format_gauge("delivered_certificates", "Latest delivered certificates of current owners.", samples)
 
-    expiry_times = [row["expires"] for row in rows if row["state"] in ("valid", "due", "overdue")]
+    expiry_times = [row["expires"] for row in rows if row["state"] in ("valid", "due", "unrecoverable", "overdue")]
     if expiry_times:
         seconds = times.parse(min(expiry_times)).timestamp()
         yield from _format_single_gauge("delivered_expiry_seconds", "When the next of them expires.", seconds)

@@ -17,9 +17,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_reasons
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
-    HostFacts,
     InstalledCertificate,
-    KeyOptions,
+    KeyFacts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     certificate_standing,
@@ -88,13 +87,13 @@ def _may_need_certificate(state: RotationState, vault: Vault, observed: Observed
         not_after=times.parse(certificate.not_after),
         chain_not_after=times.parse(certificate.chain_not_after) if certificate.chain_not_after else None,
     )
-    return any(due_reasons.find_certificate_reasons(KeyOptions(key=""), installed, state.criteria))
+    return any(due_reasons.find(KeyFacts(certificate=installed), state.criteria))
 
 
 def _needs_replacement(state: RotationState, vault: Vault, key: str, key_id: str) -> bool:
     """Return whether a key is banned, named, or at the end of its usage period."""
     if standing.find_banned(vault, [key_id]):
         return True
-    facts = HostFacts(key_id=key_id, usage=state.items.rotated[key]["usage"])
     generated = key_records.read_first_time(vault, key_id)
-    return any(due_reasons.find_key_reasons(KeyOptions(key=key), facts, generated, state.criteria))
+    facts = KeyFacts(key_id=key_id, usage=state.items.rotated[key]["usage"], generated=generated)
+    return any(due_reasons.find(facts, state.criteria))

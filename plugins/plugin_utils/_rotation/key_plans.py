@@ -10,6 +10,7 @@
   the key to replace, or a time before which keys were generated.
 - A rotation that has started is finished, even if its reason no longer applies.
 - A CA's key is replaced only if it is named, banned or revoked; its age and algorithm cause a warning.
+- A defect of a key's archive causes a warning: the host still has the key, so the operator chooses the remedy.
 - What happens to a CA exposes no key below it, so only their certificates become due.
 - A key's age comes from its records. Its file's time counts only if it has none.
 - A successor that existed when its key was stolen may have been stolen with it, and is never activated.
@@ -41,16 +42,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     due_reasons,
     placeholders,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.due_reasons import Reason
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.due_reasons import Check, Reason
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     HostFacts,
     InstalledCertificate,
+    KeyFacts,
     KeyOptions,
     Successor,
     SuppliedCertificate,
     VaultFacts,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 
 _SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
@@ -116,44 +119,69 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
     if host.key_id is None:
         return _plan_missing_key(options, host)
 
-    generated = vault.generated or host.file_time
-    banned = _find_ban_time(host, vault, criteria)
+    key = KeyFacts(
+        options,
+        host.key_id,
+        host.algorithm,
+        host.usage,
+        generated=vault.generated or host.file_time,
+        is_banned=_find_ban_time(host, vault, criteria) is not None,
+        archive_defect=vault.archive_defect,
+        certificate=host.certificate,
+    )
+    reasons = due_reasons.find(key, criteria)
+    plan = _choose_step(key, reasons, host, vault, criteria)
+    if plan.step in REPLACING_STEPS:
+        return plan
+    warnings = [_warn_of_archive(key, reason) for reason in due_reasons.select(reasons, due_reasons.UNRECOVERABLE)]
+    return replace(plan, warnings=(*plan.warnings, *warnings))
+
+
+def _warn_of_archive(key: KeyFacts, reason: Reason) -> str:
+    remedy = f"To replace it, run rotate with -e keyops_rotate_key_ids={key.key_id}"
+    if key.archive_defect is ArchiveDefect.WRITTEN_OFF:
+        remedy = "Run the playbook archive, which archives it for today's agents"
+    return f"{key.options.key} is in use, but cannot be recovered: {reason.text}. {remedy}"
+
+
+def _choose_step(
+    key: KeyFacts, reasons: list[Reason], host: HostFacts, vault: VaultFacts, criteria: Criteria
+) -> KeyPlan:
+    """Plan an existing key from the checks that it has failed."""
+    options = key.options
     revocation = host.certificate.revocation if host.certificate else None
     is_revoked = revocation is RevocationCause.OWN
-    key_reasons = list(due_reasons.find_key_reasons(options, host, generated, criteria))
-    if options.is_ca and not host.key_id.startswith(tuple(criteria.key_ids)):
-        key_reasons = [replace(reason, futility=_explain_kept_ca_key(host.key_id)) for reason in key_reasons]
-    if banned:
-        key_reasons.append(Reason("it is banned as compromised"))
-    elif is_revoked:  # the cause may be a compromise, so a new certificate for the same key is not enough
-        key_reasons.append(Reason(RevocationCause.OWN.value))
-    certificate_reasons = list(due_reasons.find_certificate_reasons(options, host.certificate, criteria, host.key_id))
+    key_reasons = due_reasons.select(reasons, due_reasons.OUTDATED)
+    if options.is_ca and not due_reasons.select(reasons, [Check.NAMED]):
+        key_reasons = [replace(reason, futility=_explain_kept_ca_key(key.key_id)) for reason in key_reasons]
+    key_reasons += due_reasons.select(reasons, due_reasons.EXPOSED)
+    certificate_reasons = due_reasons.select(reasons, due_reasons.OF_CERTIFICATE)
     if host.has_other_certificate and not options.can_certify:
         futility = f"No service can load the two. {_offer_manual_certificate(options)}"
         certificate_reasons.append(
-            Reason(f"{options.certificate} is the certificate of another key", futility=futility)
+            Reason(Check.UNCERTIFIED, f"{options.certificate} is the certificate of another key", futility=futility)
         )
     is_invalid = _is_outside_validity(host.certificate, criteria.now)
     plan = KeyPlan(
         state="current",
         reasons=(*key_reasons, *certificate_reasons),
-        generated=generated,
-        is_urgent=is_invalid or revocation is not None or host.has_other_certificate or banned is not None,
-        is_banned=banned is not None,
+        generated=key.generated,
+        is_urgent=is_invalid or revocation is not None or host.has_other_certificate or key.is_banned,
+        is_banned=key.is_banned,
     )
-    if options.can_certify and not (banned or is_revoked):
+    if options.can_certify and not (key.is_banned or is_revoked):
         plan = replace(plan, renewable_reasons=tuple(reason for reason in certificate_reasons if not reason.futility))
 
     if host.is_switched:
         return replace(plan, state="switched", step=NextStep.FINISH)
     if host.is_predecessor and host.key_id in criteria.compromised and not host.successor:
-        return KeyPlan("current", generated=generated)  # predecessor_plans.py has it removed
+        return KeyPlan("current", generated=key.generated)  # predecessor_plans.py has it removed
     if host.supplied and not options.can_certify and all(reason.futility for reason in key_reasons):
-        without_supplied = plan_key(options, replace(host, supplied=None), vault, criteria)
+        without_supplied = _choose_step(key, reasons, replace(host, supplied=None), vault, criteria)
         return _plan_supplied(without_supplied, options, host.supplied, host.certificate, criteria.now)
     location = KeyLocation.parse(options.key)
     if not location.kind.can_rename(location.text):
-        is_unusable = is_revoked or banned is not None
+        is_unusable = is_revoked or key.is_banned
         return _plan_key_selected_by_id(plan, options, host, key_reasons, is_unusable, criteria)
     if host.has_fixed_name:
         return _plan_key_with_fixed_name(plan, options, host, key_reasons)
@@ -167,11 +195,11 @@ def plan_key(options: KeyOptions, host: HostFacts, vault: VaultFacts, criteria: 
         return _plan_successor(plan, options, host, host.successor, vault, criteria)
     if all(reason.futility for reason in plan.reasons):
         return _plan_without_renewal(plan, options, host)
-    is_only_retry = all(reason.futility or reason is due_reasons.ROLLED_BACK for reason in certificate_reasons)
+    is_only_retry = all(reason.futility or reason.check is Check.ROLLED_BACK for reason in certificate_reasons)
     keeps_key = options.reuse_key or host.certificate is None or is_only_retry
     if keeps_key and all(reason.futility for reason in key_reasons):
         return _plan_renewal(plan, options)
-    if not banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):
+    if not key.is_banned and may_split_shared_key(options, host.usage) and (vault.using_hosts or vault.former_hosts):
         return replace(plan, state="shared", problem=_explain_sharing(options, vault))
     return _unless_obstructed(replace(plan, state="due", step=NextStep.PREPARE), host)
 
@@ -343,7 +371,7 @@ def _plan_supplied(
     if not problem and installed and supplied.not_before and supplied.not_before < installed.not_before:
         problem = f"{path}: it is older than the installed certificate"
     if not problem:
-        reasons = (*plan.reasons, Reason(f"{path} has a new certificate"))
+        reasons = (*plan.reasons, Reason(Check.RENEWAL_REQUESTED, f"{path} has a new certificate"))
         return replace(plan, state="renew", step=NextStep.CERTIFY, reasons=reasons, problem=None, warnings=())
 
     message = f"{options.key} keeps its certificate, because the next one is unusable: {problem}"

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     signing_register,
     standing,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -33,6 +34,7 @@ class KeyRecords:
         fresh_successors: The IDs of banned keys on shared HSMs, each with that of a successor from after the ban.
         departed_successors: The IDs of the successors that were generated for a person who has left.
         registered: The IDs of the keys in the signing register, except those that an archive record dates.
+        archive_defects: By the ID of a key in use, why no quorum will release its archive.
     """
 
     generation_times: Mapping[str, datetime.datetime] = field(default_factory=dict)
@@ -41,6 +43,7 @@ class KeyRecords:
     fresh_successors: Collection[tuple[str, str]] = ()
     departed_successors: frozenset[str] = frozenset()
     registered: frozenset[str] = frozenset()
+    archive_defects: Mapping[str, ArchiveDefect] = field(default_factory=dict)
 
 
 def read(vault: Vault | None, host: str, sealed_keys: Mapping[str, str | None]) -> KeyRecords:

@@ -37,7 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     SuppliedCertificate,
     VaultFacts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import archive_defects, holders, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     fresh_successors,
@@ -217,6 +217,9 @@ def plan_all(
     keys, records = _add_inherited_times(keys, records, criteria, vault)
     keys = [replace(key, row=old_ca_keys.mark_predecessors(key.row, is_issuer)) for key in keys]
     planned = [_plan(key, records, None, criteria) for key in keys]
+    records = _add_archive_defects(records, planned, criteria, vault)
+    if records.archive_defects:
+        planned = [_plan(key, records, None, criteria) for key in keys]
     planned = [_protect_ca(key, records, criteria, is_issuer) for key in planned]
 
     # Other hosts' notes are read only for the few keys whose plan depends on them.
@@ -304,6 +307,17 @@ def _add_departed_successors(records: KeyRecords, keys: Sequence[InspectedKey], 
     return replace(records, departed_successors=standing.find_departed_keys(vault, successors))
 
 
+def _add_archive_defects(
+    records: KeyRecords, planned: Sequence[PlannedKey], criteria: Criteria, vault: Vault | None
+) -> KeyRecords:
+    """Return the records with the defects of the archived keys that stay in use, unless this run has generated them."""
+    if vault is None:
+        return records
+    staying = {key.row["key_id"] for key in planned if key.plan.state in ("current", "renew")}
+    key_ids = records.archived.intersection(staying) - criteria.fresh_key_ids
+    return replace(records, archive_defects=archive_defects.find(vault, key_ids))
+
+
 def _is_to_be_replaced(key: PlannedKey, criteria: Criteria) -> bool:
     """Return whether a key is due or has a successor. A stolen key is exempt, since check mode stores no ban."""
     if key.row["key_id"] is None or key.row["key_id"] in criteria.compromised:
@@ -374,6 +388,7 @@ def _plan(
         is_successor_departed=next_key_id in records.departed_successors,
         is_successor_fresh=(key_id, next_key_id) in records.fresh_successors,
         token_refusal=token_refusal,
+        archive_defect=records.archive_defects.get(key_id),
     )
     sharers = sharers or key.sharers
     if sharers:

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
     Criteria,
     InstalledCertificate,
-    KeyOptions,
+    KeyFacts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     known_cas,
@@ -142,7 +142,7 @@ def _evaluate_dates(observed: ObservedKey, now: datetime.datetime) -> str:
     if dates.end <= now:
         return "expired"
     criteria = Criteria(now, due_dates.read_ahead(observed.ahead, now))
-    reasons = list(due_reasons.find_certificate_reasons(KeyOptions(key=""), dates, criteria))
+    reasons = due_reasons.find(KeyFacts(certificate=dates), criteria)
     if any(reason.is_overdue for reason in reasons):
         return "overdue"
     return "due" if reasons else "valid"

@@ -22,22 +22,34 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     HeldRequestRow,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    delivered_keys,
+    due_dates,
+    due_reasons,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.due_reasons import Check
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
+    Criteria,
+    InstalledCertificate,
+    KeyFacts,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    archive_defects,
     certificate_standing,
     owner_spellings,
     people,
     standing,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import entry_issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import exported_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.exported_certificates import ExportedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Most urgent first.
-STATES = ("banned", "revoked", "expired", "overdue", "due", "valid")
+STATES = ("banned", "revoked", "expired", "overdue", "unrecoverable", "due", "valid")
 #: The playbooks that deliver keys.
 PEOPLE = "people"
 DELIVER = "deliver"
@@ -46,10 +58,11 @@ _MAX_EXAMPLES = 3
 
 @dataclass(frozen=True)
 class Deliveries:
-    """All people, and the delivered certificates in the order of their expiry."""
+    """All people, the delivered certificates in the order of their expiry, and the IDs of those with a former CA's."""
 
     people: People
     rows: Sequence[DeliveredRow] = ()
+    former_ca: Sequence[str] = ()
 
 
 def read(
@@ -67,14 +80,17 @@ def read(
     known = people.read(vault)
     calendar = _Calendar(times.now(), ahead_by_host or {})
     rows: list[DeliveredRow] = []
-    for person in known.by_id.values():
-        if not has_left(person, known):
-            rows += _describe_person(person, known, calendar)
+    former_ca = set()
+    for person, key, facts in _list_current_keys(vault, known):
+        state, failed = calendar.evaluate(person.station, facts)
+        rows.append(_describe_key(person, key, state))
+        if state == "valid" and Check.ISSUER_CHANGED in failed:
+            former_ca.add(person.id)
 
     exported = exported_certificates.read(vault, archives, events, list_key_ids(known))
     rows += _describe_exports(vault, _drop_succeeded_by_people(exported, known), calendar)
     rows.sort(key=lambda row: (row["expires"], row["owner"]))
-    return Deliveries(known, rows)
+    return Deliveries(known, rows, sorted(former_ca))
 
 
 def has_left(person: Person, known: People) -> bool:
@@ -114,6 +130,7 @@ def summarize(deliveries: Deliveries) -> DeliveredSummary:
         to_replace_count=len(urgent),
         to_replace=urgent[:_MAX_EXAMPLES],
         next_to_expire=others[:1],
+        former_ca=list(deliveries.former_ca),
         held_requests=list(_list_held_requests(known)),
     )
 
@@ -133,37 +150,48 @@ class _Calendar:
     now: datetime.datetime
     ahead_by_host: Mapping[str, datetime.timedelta]
 
-    def evaluate(self, host: str, not_before: str, not_after: str) -> str:
-        """Return the state of a certificate that is neither banned nor revoked."""
-        start = times.parse(not_before)
-        end = times.parse(not_after)
-        ahead = self.ahead_by_host.get(host, due_dates.DEFAULT_AHEAD)
-        if end <= self.now:
-            return "expired"
-        if due_dates.compute_overdue_time(start, end, ahead) <= self.now:
-            return "overdue"
-        return "due" if due_dates.compute_due_time(start, end, ahead) <= self.now else "valid"
+    def evaluate(self, host: str, key: KeyFacts) -> tuple[str, set[Check]]:
+        """Return the state of a delivered key, and the checks that it fails."""
+        reasons = due_reasons.find(key, Criteria(self.now, self.ahead_by_host.get(host, due_dates.DEFAULT_AHEAD)))
+        failed = {reason.check for reason in reasons}
+        applies = {
+            "banned": Check.BANNED in failed,
+            "revoked": Check.REVOKED in failed or Check.CA_REVOKED in failed,
+            "expired": key.certificate is not None and key.certificate.end <= self.now,
+            "overdue": any(reason.is_overdue for reason in reasons),
+            "unrecoverable": not failed.isdisjoint(due_reasons.UNRECOVERABLE),
+            "due": Check.EXPIRY in failed,
+            "valid": True,
+        }
+        return next(state for state in STATES if applies[state]), failed
 
 
-def _describe_person(person: Person, known: People, calendar: _Calendar) -> Iterator[DeliveredRow]:
-    for entry, (_delivery, key) in person.find_current().items():
-        if entry not in person.entries:
-            continue
-        if key.key_id in known.banned:
-            state = "banned"
-        elif key.key_id in known.revoked:
-            state = "revoked"
-        else:
-            state = calendar.evaluate(person.station, key.not_before, key.not_after)
-        yield DeliveredRow(
-            owner=person.id,
-            host=person.station,
-            playbook=PEOPLE,
-            key_id=key.key_id,
-            signs=key.signs,
-            expires=key.not_after,
-            state=state,
-        )
+def _list_current_keys(vault: Vault, known: People) -> Iterator[tuple[Person, DeliveredKey, KeyFacts]]:
+    """Yield the current keys of the people who have not left."""
+    by_station: dict[str, list[Person]] = {}
+    for person in known.by_id.values():
+        if not has_left(person, known):
+            by_station.setdefault(person.station, []).append(person)
+
+    issuers = entry_issuers.read(vault) if by_station else {}
+    for station, present in by_station.items():
+        facts = delivered_keys.read(vault, present, issuers.get(station, {}))
+        for person in present:
+            for entry, (delivery, key) in person.find_current().items():
+                if entry in person.entries:
+                    yield person, key, facts.describe(known, delivery, key)
+
+
+def _describe_key(person: Person, key: DeliveredKey, state: str) -> DeliveredRow:
+    return DeliveredRow(
+        owner=person.id,
+        host=person.station,
+        playbook=PEOPLE,
+        key_id=key.key_id,
+        signs=key.signs,
+        expires=key.not_after,
+        state=state,
+    )
 
 
 def _drop_succeeded_by_people(exported: Iterable[ExportedCertificate], known: People) -> list[ExportedCertificate]:
@@ -192,15 +220,17 @@ def _describe_exports(
         return item.not_before, is_usable, item.not_after
 
     latest = {item.series: item for item in sorted(exported, key=rank)}
+    defects = archive_defects.find(vault, [item.key_id for item in latest.values() if not item.signs])
     for item in latest.values():
         if item.key_id in departed_keys or owner_spellings.normalize(item.owner) in departed_owners:
             continue
-        if item.key_id in banned:
-            state = "banned"
-        elif item.leaf in revoked:
-            state = "revoked"
-        else:
-            state = calendar.evaluate(item.host, item.not_before, item.not_after)
+        certificate = InstalledCertificate(
+            times.parse(item.not_before), times.parse(item.not_after), revocation=revoked.get(item.leaf)
+        )
+        facts = KeyFacts(
+            is_banned=item.key_id in banned, archive_defect=defects.get(item.key_id), certificate=certificate
+        )
+        state, _failed = calendar.evaluate(item.host, facts)
         yield DeliveredRow(
             owner=item.owner,
             host=item.host,

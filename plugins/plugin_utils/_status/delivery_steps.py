@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import NextStepRow, RequestRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
@@ -65,12 +66,20 @@ def recommend(delivered: Deliveries, inventory: Sequence[str]) -> list[NextStepR
         text = offer(f"{'. '.join(texts)}.", "run", playbook="people")
         rows.append(NextStepRow(text=text, command=format_command(inventory, "people")))
     rows += _recommend_for_histories(present, inventory)
+    if delivered.former_ca:
+        text = f"Once clients trust the present CA, move {_join(delivered.former_ca)} from the former CA."
+        rows.append(NextStepRow(text=text, command=format_move(inventory)))
 
     owners = _list_owners(delivered, deliveries.DELIVER)
     if owners:
         text = f"Deliver new keys to {_join(owners)}. {REMEDIES[deliveries.DELIVER]}."
         rows.append(NextStepRow(text=text, command=None))
     return rows
+
+
+def format_move(inventory: Sequence[str]) -> str:
+    """Return the command that gives new keys to the people who have certificates of a former CA."""
+    return format_command(inventory, "people", f"keyops_rotate_before={times.format_time(times.now())}")
 
 
 def find_history_requests(vault: Vault, known: People, requests: Iterable[RequestRow]) -> set[str]:

@@ -65,6 +65,7 @@ _EXPIRY_TEXTS = {
     "due": "is DUE and expires {}",
     "overdue": "is OVERDUE and expires {}",
     "expired": "EXPIRED {}",
+    "unrecoverable": "is for an UNRECOVERABLE key",
     "none": "not issued",
 }
 _KEYSLOT_TEXTS = {
@@ -206,8 +207,12 @@ def _describe_deliveries(summary: DeliveredSummary | None) -> _RawSections:
     parts = [f"{count} {state}" for state, count in reversed(summary["counts"].items()) if count]
     totals = f"certificates: {', '.join(parts)}" if parts else None
     to_replace = [_format_delivered(row) for row in summary["to_replace"]]
+    former_ca = ", ".join(_truncate(summary.get("former_ca", [])))  # an audit.json of release 1.4.0 lacks it
     return {
-        "People": [f"{summary['people']} on staff, {summary['left']} left" if has_people else None],
+        "People": [
+            f"{summary['people']} on staff, {summary['left']} left" if has_people else None,
+            f"with certificates of a former CA: {former_ca}" if former_ca else None,
+        ],
         "Delivered": [totals, *(f"next to expire: {_format_delivered(row)}" for row in summary["next_to_expire"])],
         "NEW KEYS NEEDED": to_replace + _format_omitted_count(range(summary["to_replace_count"]), len(to_replace)),
     }

@@ -55,6 +55,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     staff_list,
     standing_changes,
     summary,
+    unfit_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.archived_keys import ArchivedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun, Settings
@@ -69,6 +70,7 @@ _STATION_FIELDS = {
     "work": dict,
     "waiting": list,
     "certificates": dict,
+    "refusals": dict,
 }
 _WORK_FIELDS = {"keys": dict, "digest": str, "is_released": bool}
 _MAX_NAMED_PEOPLE = 10
@@ -95,6 +97,7 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> TaskResult:
     params = task.params
     _report_plan(people_run)
     standing_changes.apply(people_run)  # 2
+    unfit_keys.respond(people_run)
     leftovers.remove(people_run)  # 3
     address_book.update(people_run)
 
@@ -119,6 +122,7 @@ def _prepare(task: _Task) -> PeopleRun:
     """Validate the options, read all that the plan needs, and return the run before its first change."""
     params = task.params
     names = _read_orders(params)
+    before = due_dates.read_before(params["before"]) if params["before"] else None
     staff = staff_list.read(params["people"])
     settings, warnings = _read_settings(task)
     warnings += staff.warnings
@@ -134,6 +138,7 @@ def _prepare(task: _Task) -> PeopleRun:
         orders.resolve(names, staff, people),
         params["reason"] or "",
         params["departures"],
+        before,
     )
     expected = location_notes.find_expected(task.vault, task.host)
     observed = Observed(
@@ -147,6 +152,7 @@ def _prepare(task: _Task) -> PeopleRun:
         _find_origins(task, station, expected),
     )
     observed = _add_archived_keys(task, observed, wanted, settings, warnings)
+    observed = unfit_keys.add_facts(task.describe_host(), settings, observed)
 
     progress = params["previous"] or protocol.Progress(events={}, problems={}, instructions=[])
     send = partial(task.send, key_owner=task.host)

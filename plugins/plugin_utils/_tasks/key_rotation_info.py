@@ -12,12 +12,9 @@ rotated_keys plans with the same functions.
 
 from __future__ import annotations
 
-import datetime
-import time
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation_info as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -44,8 +41,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open impor
 if TYPE_CHECKING:
     from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
 
-#: The option ``before`` may come from another clock. If it is at most this far in the future, the task waits for it.
-_MAX_CLOCK_SKEW = datetime.timedelta(seconds=5)
 
 _Task = ControllerTask[protocol.CriteriaOptions]
 _InspectionReply = HostReply[InspectionReply, InspectionRow]
@@ -154,7 +149,7 @@ def read_criteria(task: _Task) -> Criteria:
         OptionError, PolicyError: An option or the policy is invalid.
     """
     params = task.params
-    before = _read_before(params["before"]) if params["before"] else None
+    before = due_dates.read_before(params["before"]) if params["before"] else None
     now = times.now()
     keep = params["keep"] or ""
     if keep:
@@ -167,26 +162,6 @@ def read_criteria(task: _Task) -> Criteria:
         keep=keep,
         policy=_read_policy(task),
     )
-
-
-def _read_before(text: str) -> datetime.datetime:
-    """Parse the option ``before``, the time before which keys count as too old; wait if it is a few seconds ahead.
-
-    A later time is refused, because new keys would be due again on every run until then.
-    """
-    try:
-        before = times.parse(text)
-    except FormatError as error:
-        raise OptionError(f"before: {error}") from error
-
-    remaining = before - times.now()
-    if remaining > _MAX_CLOCK_SKEW:
-        raise OptionError(
-            f"before: {text} is in the future (it is now {times.format_time(times.now())}), so keys would be rotated "
-            "again on every run until then; specify a time in the past"
-        )
-    time.sleep(max(remaining.total_seconds(), 0))
-    return before
 
 
 def _read_policy(task: _Task) -> Policy | None:

@@ -101,6 +101,11 @@ argument_specs:
       keyops_state_dir:
         description: Directory on the host for receipts. The default is the same as in the modules.
         type: path
+      keyops_rotate_before:
+        description:
+          - Rotate keys that were generated before this time (UTC, C(YYYY-MM-DDTHH:MM:SSZ)). It must be in the past.
+          - The role people replaces only those whose certificates are from a former CA.
+        type: str
       keyops_rotate_ahead:
         description:
           - A key is due this long before its certificate or usage period expires, for example V(30d) or V(2mo).

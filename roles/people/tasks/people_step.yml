@@ -15,6 +15,7 @@
         plaintext_pages: "{{ keyops_people_plaintext_pages }}"
         directory: "{{ keyops_people_dir | default(omit, true) }}"
         ahead: "{{ keyops_rotate_ahead }}"
+        before: "{{ keyops_rotate_before | default(omit, true) }}"
         keep_valid: "{{ keyops_people_keep_valid }}"
         departures: "{{ keyops_people_departures | default(omit, true) }}"
         resend: "{{ keyops_people_resend | default([], true) }}"

@@ -105,7 +105,9 @@ argument_specs:
         elements: str
         default: []
       keyops_rotate_before:
-        description: Rotate keys that were generated before this time (UTC, C(YYYY-MM-DDTHH:MM:SSZ)). It must be in the past.
+        description:
+          - Rotate keys that were generated before this time (UTC, C(YYYY-MM-DDTHH:MM:SSZ)). It must be in the past.
+          - The role people replaces only those whose certificates are from a former CA.
         type: str
       keyops_rotate_ahead:
         description:

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_flow
@@ -46,7 +46,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     Issuer,
     IssuerContext,
     IssuerStatus,
+    PresentCa,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _SECRET_SETTINGS = ("key_passphrase", "key_pin")
 _SIGNING_OPTIONS = {name: spec for name, spec in _options.SIGNING_CA.items() if name not in ("requests", "on_refusal")}
@@ -183,6 +185,13 @@ class AuthorityIssuer(Issuer):
         except KeyopsError:  # ``inspect`` reports it
             return None
         return crl_dates.describe(ca, Records(params["records"], params["certificate"], ca.key_id))
+
+    def find_present_ca(self, playbook_dir: str, vault: Vault) -> PresentCa | None:
+        dates = self.read_dates(playbook_dir)
+        if dates:
+            return PresentCa(dates["id"], times.parse(dates["not_after"]))
+        copy = absent_cas.read_copy(vault, str(self.settings.get("host") or "localhost"), str(self.settings["key"]))
+        return PresentCa(copy.id, times.parse(copy.not_after)) if copy else None
 
     def renew_crl(self, context: CrlContext) -> list[str]:
         if self.needs_crl_task():

@@ -139,6 +139,14 @@ class IssuerStatus:
     subject: Subject | None = field(default=None, compare=False)
 
 
+@dataclass(frozen=True)
+class PresentCa:
+    """The authority key identifier of an issuer's new certificates, and the earliest expiry in its chain."""
+
+    ca_id: str
+    not_after: datetime.datetime
+
+
 class Issuer(ABC):
     """One configured CA. The abstract members are all that a CA needs if the controller can call it directly."""
 
@@ -285,6 +293,10 @@ class Issuer(ABC):
 
     def read_dates(self, playbook_dir: str) -> CaDates | None:
         """Return when the CA and its CRL expire, if the controller has their files."""
+        return None
+
+    def find_present_ca(self, playbook_dir: str, vault: Vault) -> PresentCa | None:
+        """Return the CA that would sign now, if the controller has its certificate or a run has recorded it."""
         return None
 
     def get_mount(self) -> str | None:

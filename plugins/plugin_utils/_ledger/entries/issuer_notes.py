@@ -6,6 +6,7 @@
 
 - A decryption key's certificate has a note. A host knows the issuer only of the certificates that were installed on it,
   so one that was recovered or copied with its key would otherwise stay when the inventory's issuer changes.
+- So has a certificate with an email address, such as a person's, whose key may leave its host.
 - So has each certificate of an issuer that cannot recognize its own. Only those with its note are revoked through it.
 """
 
@@ -29,12 +30,18 @@ def add(vault: Vault, issuer_ids: Mapping[bytes, str]) -> None:
 
 def read(vault: Vault, certificates: Iterable[bytes]) -> dict[bytes, str]:
     """Return the identity of the issuer of each DER certificate that has a valid note."""
-    certificates_by_path = {_build_path(der): der for der in certificates}
+    by_digest = {canonical.hash_bytes(der): der for der in certificates}
+    return {by_digest[digest]: issuer_id for digest, issuer_id in read_by_digest(vault, by_digest).items()}
+
+
+def read_by_digest(vault: Vault, digests: Iterable[str]) -> dict[str, str]:
+    """Return the same for certificates that are given by their SHA-256 fingerprints."""
+    digests_by_path = {paths.certificate_issuer(digest): digest for digest in digests}
     issuer_ids = {}
-    for path, content in vault.read(certificates_by_path).items():
+    for path, content in vault.read(digests_by_path).items():
         note = notes.load(content, _FORMAT, ("issuer_id",))
         if note:
-            issuer_ids[certificates_by_path[path]] = note["issuer_id"]
+            issuer_ids[digests_by_path[path]] = note["issuer_id"]
     return issuer_ids
 
 

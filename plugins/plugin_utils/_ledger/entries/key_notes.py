@@ -163,6 +163,14 @@ def read_certificates(vault: Vault, key_ids: Collection[str], host: str | None =
     return certificates
 
 
+def read_other_certificates(vault: Vault, key_ids: Collection[str], digests: Iterable[str]) -> list[KnownCertificate]:
+    """Return the stored certificates of these keys, except those with these digests, which are not read."""
+    digest_parts = {digest[:_KEY_DIGITS] for digest in digests}
+    all_paths = _find_paths(vault, paths.KNOWN_CERTIFICATES, key_ids, None)
+    note_paths = [path for path in all_paths if path[-_KEY_DIGITS:] not in digest_parts]
+    return [certificate for certificate in _read_certificate_notes(vault, note_paths) if certificate.key_id in key_ids]
+
+
 class CertificateIndex:
     """One listing of the stored certificates, which answers for any number of hosts."""
 

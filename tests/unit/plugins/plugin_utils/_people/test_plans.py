@@ -14,6 +14,8 @@ import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.delivered_keys import DeliveredFacts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
@@ -430,3 +432,38 @@ def test_damaged_note_is_named_and_the_earlier_state_applies(company, vault):
     vault.create({damaged: b"{}"})
     people, skipped = person_notes.read_all(vault)
     assert (people["007"], people["007"].revision, skipped) == (anna, 2, [damaged])
+
+
+def list_new_entries(plan):
+    return [delivery.entries for delivery in plan.people["007"].after.deliveries if delivery.is_in_progress]
+
+
+@pytest.mark.parametrize("defect", ArchiveDefect)
+def test_a_defective_archive_replaces_only_its_key_and_revokes_nothing(defect):
+    company = Company(ANNA).settle()
+    company.observed["facts"] = DeliveredFacts(defects={company.get_key_id("mail"): defect})
+    plan = company.plan()
+    assert list_new_entries(plan) == [("mail",)]
+    assert not plan.people["007"].after.revocations
+
+
+@pytest.mark.parametrize("defect", ArchiveDefect)
+def test_a_waiting_file_is_withdrawn_only_if_its_archived_key_signs(defect):
+    company = Company(ANNA)
+    company.run()
+    company.observed["facts"] = DeliveredFacts(defects={company.get_key_id("mail"): defect})
+    waiting, _new = company.plan().people["007"].after.deliveries
+    assert waiting.is_withdrawn == (defect is ArchiveDefect.SIGNS)
+
+
+def test_an_expiring_ca_delays_neither_an_order_nor_a_ban_nor_an_expired_key():
+    company = Company(ANNA).settle()
+    company.now += datetime.timedelta(days=350)
+    expiry = company.now + datetime.timedelta(days=10)
+    company.observed["facts"] = DeliveredFacts(issuer_expiries=dict.fromkeys(USAGES, expiry))
+    assert list_new_entries(company.plan()) == []
+    assert list_new_entries(company.plan({"007": Cause.RESEND})) == [("mail", "sign")]
+    company.people = replace(company.people, banned=frozenset([company.get_key_id("sign")]))
+    assert list_new_entries(company.plan()) == [("sign",)]
+    company.now += datetime.timedelta(days=20)
+    assert list_new_entries(company.plan()) == [("mail", "sign")]

@@ -15,7 +15,7 @@ from auditing import gathered_facts
 from rotation.removal_site import Site, advance_clock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, freezes, person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
     KEY_COMPROMISE,
     Cause,
@@ -101,6 +101,14 @@ def test_an_exported_certificate_is_followed_until_it_has_expired(site, monkeypa
     outcome = audit(site)
     assert list_findings(outcome, "KL059") == [("key of owner", severity) for severity in severities]
     assert f'keyops_audit_delivered_certificates{{state="{state}"}} 1\n' in render_metrics(outcome)
+
+
+def test_an_exported_key_with_a_frozen_archive_needs_a_successor(site):
+    key_id = deliver(site, "first")
+    with site.open_vault() as vault:
+        freezes.freeze(vault, key_id, "it signs")
+    assert read_counts(site) == {"unrecoverable": 1}
+    assert "Deliver new keys to owner" in " ".join(site.firm.read_status()["lines"])
 
 
 def test_a_key_that_stays_on_its_host_is_not_delivered(site):
