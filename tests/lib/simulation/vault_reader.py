@@ -72,6 +72,15 @@ class VaultContents:
         """Return whether any revision of a key has its sealed key."""
         return any(f"sealed/{record['sealed_key']}" in self.objects for record in self.records.get(key_id, ()))
 
+    def is_given_up(self, key_id: str) -> bool:
+        """Return whether a key's archive was destroyed, or its latest sealed key is written off."""
+        if key_id not in self.records:
+            return False
+        prefix = f"destroyed/writeoff/{key_id}/{self.records[key_id][-1]['sealed_key']}/"
+        count = sum(path.startswith(prefix) for path in self.objects)
+        is_written_off = count > 0 and bool(json.loads(self.objects[f"{prefix}{count}"])["reason"])
+        return is_written_off or (self.has(f"destroyed/{key_id}") and not self.is_archived(key_id))
+
     def list_certificates(self, key_id: str) -> set[str]:
         """Return the certificates in all revisions of a key, in base64."""
         return set().union(*(record["certificates"] for record in self.records.get(key_id, ())))

@@ -11,6 +11,9 @@ import pytest
 from cryptography import x509
 from issuers.mail_office import HOST, PERSON, MailOffice
 from simulation import pki
+from simulation.player.runs import Run
+from simulation.runner import Manner
+from simulation.steps import agents
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
@@ -139,3 +142,17 @@ def test_a_renewal_waits_for_an_expiring_ca_but_a_joiner_does_not(office):
     office.succeed("rotate", "ca1")
     assert "renewal waits" not in office.succeed("people").screen
     assert office.take_files() == 1
+
+
+def test_the_replacement_of_a_written_off_key_keeps_all_promises(staff_site):
+    simulation = staff_site.simulation
+    person = staff_site.supply()
+    for agent in simulation.world.office.list_current():
+        agent.has_keys = False
+    agents.report_lost_agents(simulation, replaces=True)
+    assert simulation.run(Run("agents", {"keyops_write_off": person.id, "keyops_reason": "quorum lost"})).succeeded
+
+    assert staff_site.run(Manner(is_previewed=True, is_repeated=True)).succeeded
+
+    (parcel,) = staff_site.take(person)
+    assert [key.signs for key in staff_site.list_keys(parcel)] == [False]

@@ -44,11 +44,11 @@ def read_identity(certificate: x509.Certificate) -> tuple[str, set[str]]:
 
 
 def is_usable(state: State, certificate: x509.Certificate, until: datetime.datetime) -> bool:
-    """Return whether a certificate lasts until a time, and is neither revoked nor for a banned or departed key."""
+    """Return whether a certificate lasts until a time, is not revoked, and its key is not ended or given up."""
     key_id = pki.compute_key_id(certificate.public_key())
     is_ended = state.vault.has(f"freezes/ban/{key_id}") or state.vault.has(f"freezes/departed/{key_id}")
     is_revoked = certificate.serial_number in state.ever_revoked
-    return certificate.not_valid_after_utc > until and not is_ended and not is_revoked
+    return certificate.not_valid_after_utc > until and not (is_ended or is_revoked or state.vault.is_given_up(key_id))
 
 
 def is_unconfirmed(state: State, parcel: Parcel) -> bool:
@@ -204,17 +204,10 @@ def check_deliveries_have_a_cause(step: Transition) -> Iterator[str]:
         others = [other for other in list_new_parcels(step) if other.person_id == employee.id and not other.is_history]
         is_needed = list_lacking(step, step.before, employee, now + _DUE) and len(others) == 1
         is_needed = is_needed or (len(others) == 2 and _was_interrupted(step, employee))
-        is_excused = step.ledger.has_unmerged_rollback or _is_ca_ending(step) or _was_dismissed(step, employee)
+        is_excused = step.ledger.has_unmerged_rollback or _was_dismissed(step, employee)
         is_excused |= any(is_unconfirmed(step.before, other) for other in list_parcels(step.before, employee)[-1:])
         require(is_needed or is_excused, "people: no cause", f"{employee.id} did not need {parcel.name}")
         yield "people: a delivery is needed"
-
-
-def _is_ca_ending(step: Transition) -> bool:
-    """Return whether the chain of a delivered file makes its certificates due early."""
-    ends = [certificate.not_valid_after_utc for parcel in step.before.released for certificate in parcel.certificates]
-    now = step.world.clock.now()
-    return any(now < end <= now + _DUE and end == step.world.authority.certificate.not_valid_after_utc for end in ends)
 
 
 def _was_interrupted(step: Transition, employee: Employee) -> bool:
