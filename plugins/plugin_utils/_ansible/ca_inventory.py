@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 
+_LISTS = ("keyops_keys", "keyops_people_keys")
 _PUBLIC_SETTINGS = ("host", "key", "certificate", "records", "crl_days", "offline")
 #: By the option of revoked_certificates, the option of an item that may have the same secret.
 _SECRETS = {"key": "key", "key_passphrase": "passphrase", "key_pin": "pin"}
@@ -165,7 +166,7 @@ class CaInventory:
         variables = self._variables
         if host != variables["inventory_hostname"]:
             _name, variables, _own = next(iterate_host_variables([host], variables))
-        refuse_facts(variables, ("keyops_keys", "keyops_issuer"))
+        refuse_facts(variables, (*_LISTS, "keyops_issuer"))
         return VariableScope(self._templar, fact_names.mark(self._templar, variables))
 
 
@@ -203,8 +204,13 @@ def _inherit_records(ca: InventoryCa, cas: list[InventoryCa]) -> InventoryCa:
 
 
 def _read_items(scope: VariableScope) -> list[Mapping[str, object]]:
-    items = scope.read_list("keyops_keys")
-    return [item for item in items if isinstance(item, Mapping)] if isinstance(items, list) else []
+    """Return a host's items, followed by its entries for people, which may name issuers too."""
+    found = []
+    for name in _LISTS:
+        items = scope.read_list(name)
+        if isinstance(items, list):
+            found += [item for item in items if isinstance(item, Mapping)]
+    return found
 
 
 def _read_authority(scope: VariableScope, item: Mapping[str, object]) -> Mapping[str, object]:

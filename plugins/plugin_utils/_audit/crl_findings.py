@@ -11,7 +11,7 @@ have a severity above ``medium``.
 from __future__ import annotations
 
 import datetime
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
@@ -24,7 +24,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import fin
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificates_in_use
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificates_in_use import CertificateInUse
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.observed_standing import NotedStates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -38,33 +41,26 @@ def find(
     vault: Vault,
     keys: Sequence[ObservedKey],
     recorded: Mapping[str, observed_keys.ObservedKeys],
+    delivered: Sequence[CertificateInUse],
     ca_files: Mapping[str, CaDates],
 ) -> list[Finding]:
-    """Return the findings about the CRLs of the recorded keys' CAs.
+    """Return the findings about the CRLs that the recorded keys and the delivered certificates need.
 
     Args:
         ca_files: By key identifier, the dates in the files of the CAs on the controller.
     """
-    used = _find_crl_issuers(keys, recorded)
+    in_use = [*certificates_in_use.list_on_hosts(recorded, NotedStates(vault, recorded)), *delivered]
+    by_file: dict[str, list[CertificateInUse]] = {}  # under "", those of all other CAs
+    for certificate in in_use:
+        ca_id = certificate.cas.ca_id
+        by_file.setdefault(ca_id if ca_id in ca_files else "", []).append(certificate)
+
+    used = _find_crl_issuers(keys, in_use)
     findings: list[Finding] = []
-    for ca_id, issued in _group_by_ca(recorded, ca_files).items():
-        for ca in certificate_states.read_cas(vault, issued):
+    for ca_id, issued in by_file.items():
+        for ca in certificate_states.describe_cas(vault, issued):
             findings += _evaluate(ca, ca_files.get(ca_id), ca["name"] in used)
     return findings
-
-
-def _group_by_ca(
-    recorded: Mapping[str, observed_keys.ObservedKeys], ca_ids: Collection[str]
-) -> dict[str, dict[str, observed_keys.ObservedKeys]]:
-    """Return the recorded keys of each of these CAs, and under "" those of all other CAs."""
-    groups: dict[str, dict[str, observed_keys.ObservedKeys]] = {}
-    for host, entries in recorded.items():
-        for location, entry in entries.items():
-            if entry.certificate:
-                ca_id = entry.certificate.ca_id if entry.certificate.ca_id in ca_ids else ""
-                keys_by_host = groups.setdefault(ca_id, {})
-                keys_by_host.setdefault(host, {})[location] = entry
-    return groups
 
 
 def _evaluate(ca: CaRow, in_files: CaDates | None, is_used: bool) -> Iterator[Finding]:
@@ -118,12 +114,12 @@ def _is_ceremony_overdue(ca: CaRow) -> bool:
     return max(times.parse(ca["needed_from"]), times.parse(ca["crl_expires"]) - _OFFLINE_CRL_NOTICE) <= times.now()
 
 
-def _find_crl_issuers(keys: Sequence[ObservedKey], recorded: Mapping[str, observed_keys.ObservedKeys]) -> set[str]:
+def _find_crl_issuers(keys: Sequence[ObservedKey], in_use: Sequence[CertificateInUse]) -> set[str]:
     """Return the names of the CAs whose CRLs are known to be used. A ``crl_file`` may have that of any CA."""
     has_members = any(key.declared.options.get("crl_file") for key in keys)
     digests = {canonical.hash_bytes(found.der) for key in keys for found in key.certificates if _names_crl(found.der)}
-    certificates = [entry.certificate for entries in recorded.values() for entry in entries.values()]
-    return {found.issuer for found in certificates if found and (has_members or found.digest in digests)}
+    samples = {sample for sample in {item.sample for item in in_use} if sample and _names_crl(sample)}
+    return {item.cas.issuer for item in in_use if has_members or item.digest in digests or item.sample in samples}
 
 
 def _names_crl(der: bytes) -> bool:

@@ -43,7 +43,8 @@ def add_vault_facts(
     try:
         revoked = certificate_standing.find_revoked(vault, leaves)
         recorded = observed_keys.read_all(vault, {key.host for key in keys})
-        crls = crl_findings.find(vault, keys, recorded, ca_files)
+        delivered = observed.delivered.in_use if observed.delivered else ()
+        crls = crl_findings.find(vault, keys, recorded, delivered, ca_files)
     except VaultForbidden as error:
         detail = f"revocations and rollbacks were not checked: {error}"
         return replace(observed, findings=(*observed.findings, Finding(finding_kinds.PLACE_NOT_AUDITED, detail=detail)))

@@ -27,6 +27,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedReceipt
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     current_revisions,
+    exported_certificates,
     freeze_standing,
     records,
     replaced_keys,
@@ -38,7 +39,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.replaced_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import LogReport
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, exported_certificates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey, Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging

@@ -5,8 +5,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import TypedDict
+from collections.abc import Iterable, Mapping
+from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
@@ -35,10 +35,20 @@ class Renewal(TypedDict):
 
 def list_renewals(keys: Iterable[Declaration], default: object) -> list[Renewal]:
     """Return each distinct CA of these keys whose CRL only a task can renew. Raise OptionError for an invalid one."""
+    return select(list_issuers(keys, default))
+
+
+def list_issuers(keys: Iterable[Declaration], default: object) -> dict[int, Mapping[str, Any]]:
+    """Return the issuers of those keys that have one, by index. Raise OptionError for an invalid one."""
+    by_index = {index: issuers.get_issuer(key, default) for index, key in enumerate(keys)}
+    return {index: issuer for index, issuer in by_index.items() if issuer is not None}
+
+
+def select(issuers_by_index: Mapping[int, Mapping[str, Any]]) -> list[Renewal]:
+    """Return each distinct CA among these issuers whose CRL only a task can renew."""
     renewals: dict[str, Renewal] = {}
-    for index, key in enumerate(keys):
-        issuer = issuers.get_issuer(key, default)
-        if issuer is None or not registry.load(issuer).needs_crl_task():
+    for index, issuer in issuers_by_index.items():
+        if not registry.load(issuer).needs_crl_task():
             continue
         settings = issuer["authority"]
         crl_settings = {name: settings[name] for name in _CRL_SETTINGS if name in settings}

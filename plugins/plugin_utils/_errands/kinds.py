@@ -144,6 +144,34 @@ class ReadTrust(CaErrand[Mapping[str, Any]]):
 
 
 @dataclass(frozen=True, kw_only=True)
+class RenewNeededCrl(CaErrand[TaskResult]):
+    """Have a declared CA renew its CRLs if it has one of some keys. The reply has its ``ca_ids``, or its ``absence``.
+
+    Attributes:
+        ca: As in ``ReadTrust``.
+        needed: The identifiers of those keys.
+    """
+
+    ca: Mapping[str, Any]
+    needed: Sequence[str]
+
+    @classmethod
+    def perform(cls, errands: Sequence[RenewNeededCrl], supplies: Supplies) -> Sequence[Answer[TaskResult]]:
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import revoked_certificates
+
+        ca = InventoryCa(**errands[0].ca)
+        needed = {ca_id for errand in errands for ca_id in errand.needed}
+        options = {name: value for name, value in ca.options.items() if value not in (None, "")}
+        options.update(supplies.select_vault(), create_crl=False)
+        options["days"] = 1  # with any value, the CA reports its dates
+        entry = partial(revoked_certificates.renew_if_needed, supplies.play, ca, needed)
+        result = supplies.play.run_module("revoked_certificates", options, entry)
+        reply: TaskResult = {name: result[name] for name in ("ca_ids", "absence") if name in result}
+        return [Answer(reply, problems.find(result))] * len(errands)
+
+
+@dataclass(frozen=True, kw_only=True)
 class FindCaCertificate(CaErrand[bool]):
     """Check that a CA's certificate exists, since check mode submits no CSR that would show it."""
 

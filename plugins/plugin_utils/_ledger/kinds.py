@@ -527,6 +527,15 @@ KINDS = (
         Merge.JOURNAL,
     ),
     Kind(
+        "delivered_cas",
+        "CAs of delivered certificates",
+        "signing/ca/delivered<n12>",
+        "keyops-journal",
+        _OBSERVERS,
+        Damage.EMPTIES,
+        Merge.JOURNAL,
+    ),
+    Kind(
         "pki_engines",
         "list of PKI engines",
         "signing/ca/engines<n12>",

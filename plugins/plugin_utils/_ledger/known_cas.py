@@ -6,8 +6,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies, observed_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
@@ -17,6 +20,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 def has_had_crl(vault: Vault, ca_id: str) -> bool:
     """Return whether the CA with this key identifier has ever reported a CRL."""
     return any(dates["next_update"] for dates in observed_cas.read_all(vault, [ca_id]).values())
+
+
+def find_due_crls(vault: Vault, ca_ids: Collection[str]) -> dict[str, str]:
+    """Return, by key identifier, the expiry of each of these unexpired CAs' last known CRLs that is due."""
+    offline = find_offline(vault)
+    due = {}
+    for ca_id, dates in observed_cas.read_all(vault, ca_ids).items():
+        if not dates["next_update"]:
+            continue
+        end = times.parse(dates["next_update"])
+        days = (end - times.parse(dates["this_update"])).days
+        if crl_dates.compute_due_time(end, days, ca_id in offline) <= times.now() < times.parse(dates["not_after"]):
+            due[ca_id] = dates["next_update"]
+    return due
 
 
 def list_on_host(vault: Vault, host: str) -> list[CaCopy]:

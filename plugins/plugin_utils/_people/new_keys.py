@@ -32,6 +32,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificates_in_use,
     delivered_certificates,
     holders,
     location_notes,
@@ -142,6 +143,9 @@ def provision(
     run.save(noted)
 
     installed = outcome.certified.installed if outcome.certified else {}
+    certificates_in_use.record_delivery(
+        host.vault, host.name, map(observed_certificates.read_certificate, installed.values())
+    )
     known = delivered_certificates.find(host.vault, list(key_ids.values())) if complete else {}
     parcels = [_build_parcel(run, job, key_ids, installed, known) for job in complete]
     return _select_own_keys(run, [parcel for parcel in parcels if parcel])

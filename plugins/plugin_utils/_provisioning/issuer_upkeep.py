@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Maintain the issuers of a host's keys in every rotation: renew their CRLs, and warn before they expire."""
+"""Maintain the issuers of a host's or people's keys: renew their CRLs, and warn before they expire."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import engine_dates
@@ -48,6 +49,11 @@ class Upkeep:
     renewed_crls: list[str] = field(default_factory=list)
     errors: dict[str, ErrorRow] = field(default_factory=dict)
     needs_task: bool = False
+
+    def describe_renewals(self, check_mode: bool) -> list[str]:
+        """Return a line for each renewed CRL."""
+        verb = "would be" if check_mode else "was"
+        return [escape_controls(f"The CRL {path} {verb} renewed.") for path in self.renewed_crls]
 
 
 def inspect(issuers_by_key: Mapping[str, IssuerOption], playbook_dir: str, now: datetime.datetime) -> Upkeep:

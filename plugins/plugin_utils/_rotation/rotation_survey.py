@@ -144,9 +144,9 @@ def _look_after_issuers(state: RotationState, peers: Peers) -> None:
     state.warnings += state.upkeep.warnings
     state.progress.errors.update(state.upkeep.errors)
     state.progress.crls = state.upkeep.needs_task
-    for path in state.upkeep.renewed_crls:
+    for line in state.upkeep.describe_renewals(state.host.check_mode):
         state.changed = True
-        state.host.show(escape_controls(f"The CRL {path} {'would be' if state.host.check_mode else 'was'} renewed."))
+        state.host.show(line)
 
 
 def _attach_services(state: RotationState) -> _ServiceInspection | None:

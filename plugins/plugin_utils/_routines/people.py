@@ -10,7 +10,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import revoke
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import crls, revoke
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
@@ -41,11 +42,18 @@ class People(Routine[Inputs]):
             self._call({"issuer_problems": self._certify(self._result["to_certify"])})
         if "to_revoke" in self._result:
             self._call({"revoked": self._revoke(self._result["to_revoke"])})
+        found = crls.renew_for_people(self.run, self._options["keys"], self._options["issuer"])
+        self._result["progress"]["crl_problems"] = found  # so that the step after the histories returns them too
 
     def build_result(self) -> TaskResult:
         result = select_values(self._result)
+        found = list(result.get("progress", {}).get("crl_problems", ()))
         if "problem" in result:
-            result["remedies"] = self._result.get("remedies", [])
+            found.insert(0, problems.read({**result["problem"], "remedies": self._result.get("remedies")}))
+        if found:
+            joined = problems.read(problems.build_result(found))
+            result["problem"] = {"msg": joined["msg"], "error_class": joined["error_class"]}
+            result["remedies"] = joined["remedies"]
         return result
 
     def _call(self, answers: Mapping[str, Any]) -> None:

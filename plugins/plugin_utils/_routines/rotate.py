@@ -8,6 +8,7 @@
 2. Each CA on a host or a token is asked once for its CRL. The reply shows whether the CA has changed.
    A host that is down still has its CAs asked, and fails only then.
 3. One more pass for each level of intermediates rotates the keys below them (_rotation/ca_passes.py).
+   A station then has the CRLs renewed that its delivered certificates need.
 4. Two more passes switch the keys on shared HSMs (_rotation/shared_switches.py).
 """
 
@@ -25,10 +26,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import k
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import Requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import declared_csrs, services
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import crls, declared_csrs, services
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped, Ticket
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
 
 
 class Inputs(TypedDict, total=False):
@@ -53,9 +54,10 @@ class Rotate(Routine[Inputs]):
         self._declared = declarations.read_leniently(self._options["keys"])  # rotated_keys refuses anything else
         #: The latest result of rotated_keys.
         self._result: TaskResult = {}
-        #: The errands that renew CRLs, each with the opening of a message for its failure; None until they are sent.
-        self._crl_tickets: list[tuple[str, Ticket[None]]] | None = None
+        #: The errands that renew CRLs; None until they are sent.
+        self._crl_tickets: list[crls.Renewal] | None = None
         self._problems: list[Problem] = []
+        self._has_people = "keyops_people" in run.play.variables
         has_tasks = "notify_tasks" in self._options
         settings = services.Settings(self._options.get("issuer"), has_tasks, self._options.get("settling_time"))
         self._services = services.Services(run, self._declared, settings)
@@ -78,13 +80,14 @@ class Rotate(Routine[Inputs]):
             raise
         self._await_crls()  # 2
         self._rotate_below_cas()  # 3
+        self._problems += self._renew_delivered_crls()
         if not self.inputs.get("defers_shared_keys"):
             self._switch_shared_keys()  # 4
 
     def build_result(self) -> TaskResult:
         found = [problems.read(self._result)] if "error_class" in self._result else []
         found += self._problems
-        found += self._list_crl_problems()
+        found += crls.list_problems(self._crl_tickets or ())
         return {
             **select_values(self._result),
             "changed": self.run.has_changed,  # keyops_rotation covers all tasks of the role
@@ -176,25 +179,21 @@ class Rotate(Routine[Inputs]):
         default_issuer = self._options.get("issuer")
         try:
             declared_keys.require_valid(self._declared)
-            renewals = crl_renewals.list_renewals(self._declared, default_issuer)
+            issuers = crl_renewals.list_issuers(self._declared, default_issuer)
         except OptionError as error:
             self._problems.append(problems.add_context(problems.of_error(error), "the CRLs were not renewed"))
             return
-        for renewal in renewals:
-            position = renewal["key_index"]
-            issuer: Any = self._declared[position].choose_issuer(default_issuer)
-            host = str(issuer["authority"].get("host") or "")
-            certificate = issuer["authority"].get("certificate")
-            errand = kinds.RenewCrl(
-                host=host,
-                label=f"CRL of {certificate}",
-                batch=f"CRL {self.run.scope} {renewal['ca']}",
-                position=position,
-                days=renewal["days"],
-                dependants=self._progress.get("dependants", {}),
-            )
-            context = f"the CA {certificate} on {host or 'the controller'} cannot renew its CRL"
-            self._crl_tickets.append((context, self.run.send(errand)))
+        self._crl_tickets = crls.ask_issuers(self.run, issuers, self._progress.get("dependants", {}))
+
+    def _may_have_delivered(self) -> bool:
+        """Return whether this is a routine run on a station. One without items may get them only for a delivery."""
+        is_station = self._has_people or bool(self._options.get("exports")) or not self._declared
+        return is_station and not self._options["compromised"]
+
+    def _renew_delivered_crls(self) -> list[Problem]:
+        if not self._may_have_delivered():
+            return []
+        return crls.renew_delivered(self.run, {}, self._has_people, bool(self._options.get("exports")))
 
     def _renew_crls_without_host(self) -> None:
         """Ask the CAs of a host that is down, since it may be their only member, and others still need their CRLs."""
@@ -202,25 +201,17 @@ class Rotate(Routine[Inputs]):
             return
         if self._crl_tickets is None:
             self._send_crl_errands()
-        if not self._crl_tickets:
-            return
-        self.run.wait()
-        for problem in self._list_crl_problems():
+        if self._crl_tickets:
+            self.run.wait()
+        for problem in [*crls.list_problems(self._crl_tickets or ()), *self._renew_delivered_crls()]:
             self.run.warn(f"{self.run.play.host}: {problem['msg']}")
-
-    def _list_crl_problems(self) -> list[Problem]:
-        found = []
-        for context, ticket in self._crl_tickets or ():
-            if ticket.answer.problem:
-                found.append(problems.add_context(ticket.answer.problem, context, HostError))
-        return found
 
     def _await_crls(self) -> None:
         """Wait for the CRL renewals that are still pending. A host without other work then usually needs no task."""
         if not self._crl_tickets:
             return
         has_shared_keys = self._progress.get("needs_pass") and not self.inputs.get("defers_shared_keys")
-        self.run.wait(is_final=not (has_shared_keys or self._list_keys_below_cas()))
+        self.run.wait(is_final=not (has_shared_keys or self._may_have_delivered() or self._list_keys_below_cas()))
 
     def _list_keys_below_cas(self) -> list[str]:
         if not self._progress:

@@ -48,12 +48,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     alarms,
     current_revisions,
     decisions,
+    exported_certificates,
     kinds,
     lost_bans,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import exported_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging

@@ -32,10 +32,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     KeyFacts,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificates_in_use,
     known_cas,
     member_crls,
     standing,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificates_in_use import CertificateInUse
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
     ca_copies,
     observed_cas,
@@ -44,7 +46,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
     Certificate,
     ObservedKey,
-    ObservedKeys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.observed_standing import WITHDRAWN, NotedStates
@@ -70,15 +71,21 @@ class CertificateReport:
     summary: CertificateSummary
 
 
-def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = ()) -> CertificateReport:
-    """Evaluate what the vault has about the certificates of these hosts. ``events`` has the log's recoveries."""
+def read_report(
+    vault: Vault, hosts: Collection[str], events: Iterable[Event] = (), delivered: Iterable[CertificateInUse] = ()
+) -> CertificateReport:
+    """Evaluate what the vault has about the certificates of these hosts.
+
+    Args:
+        events: At least the log's recoveries.
+        delivered: Further certificates, whose CAs are reported too.
+    """
     now = times.now()
     keys_by_host = observed_keys.read_all(vault, hosts)
     noted = NotedStates(vault, keys_by_host)
     crls = member_crls.CurrentCrls(vault, keys_by_host)
     sightings = key_sightings.find(vault, keys_by_host, events)
     rows = []
-    in_use = []
     former_ca = []
     outdated_crls = []
     requests = {}
@@ -92,8 +99,6 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
                 state = ROLLED_BACK
             sighting = sightings.get((host, key)) if state == UNKNOWN else None
             rows.append(_describe(host, key, observed, state, sighting))
-            if observed.certificate and state != WITHDRAWN:
-                in_use.append(observed.certificate)
             if observed.has_former_ca and state in IN_TIME:
                 former_ca.append(rows[-1])
             if state != WITHDRAWN and crls.is_lacking(observed, now):
@@ -103,7 +108,8 @@ def read_report(vault: Vault, hosts: Collection[str], events: Iterable[Event] = 
 
     rows.sort(key=lambda row: row["expires"] or "")
     held = _describe_requests(vault, requests)
-    summary = _summarize(rows, _describe_cas(vault, in_use, now), unrecorded, former_ca, outdated_crls, held)
+    cas = describe_cas(vault, [*certificates_in_use.list_on_hosts(keys_by_host, noted), *delivered])
+    summary = _summarize(rows, cas, unrecorded, former_ca, outdated_crls, held)
     return CertificateReport(rows, summary)
 
 
@@ -118,14 +124,6 @@ def _describe_requests(vault: Vault, requests: Mapping[tuple[str, str], HeldRequ
         if not states[host].is_retired:
             rows += request.describe(host, key, is_stolen=request.key_id in banned or states[host].is_compromised)
     return rows
-
-
-def read_cas(vault: Vault, keys_by_host: Mapping[str, ObservedKeys]) -> list[CaRow]:
-    """Describe the issuers of these recorded keys' certificates."""
-    certificates = []
-    for keys in keys_by_host.values():
-        certificates += [observed.certificate for observed in keys.values() if observed.certificate]
-    return _describe_cas(vault, certificates, times.now())
 
 
 def _parse_dates(certificate: Certificate) -> InstalledCertificate:
@@ -178,13 +176,14 @@ def _describe(
     return row
 
 
-def _describe_cas(vault: Vault, certificates: Iterable[Certificate], now: datetime.datetime) -> list[CaRow]:
+def describe_cas(vault: Vault, certificates: Iterable[CertificateInUse]) -> list[CaRow]:
     """Describe the issuers of these certificates, beginning with those whose dates are known."""
-    by_ca: dict[tuple[str, str], list[Certificate]] = {}
+    now = times.now()
+    by_ca: dict[tuple[str, str], list[InstalledCertificate]] = {}
     for certificate in certificates:
-        if certificate.is_self_signed:
-            continue  # no CA renews it. A root's own lifetime would make that CA due from its first day
-        by_ca.setdefault((certificate.issuer, certificate.ca_id), []).append(certificate)
+        cas = certificate.cas
+        period = InstalledCertificate(times.parse(certificate.not_before), times.parse(cas.not_after), None)
+        by_ca.setdefault((cas.issuer, cas.ca_id), []).append(period)
     dates_by_id = observed_cas.read_all(vault, {ca_id for _name, ca_id in by_ca if ca_id})
     mounts_by_id = {}
     if len(dates_by_id) < len(by_ca):
@@ -219,11 +218,11 @@ def _describe_cas(vault: Vault, certificates: Iterable[Certificate], now: dateti
 
 
 def _add_offline_dates(
-    row: CaRow, copy: ca_copies.CaCopy, issued: Iterable[Certificate], now: datetime.datetime
+    row: CaRow, copy: ca_copies.CaCopy, issued: Iterable[InstalledCertificate], now: datetime.datetime
 ) -> None:
     """Complete an offline CA's row from its copy, which every use of the CA updates."""
     due_times = [times.parse(absent_cas.find_due_time(copy))]
-    for dates in map(_parse_dates, issued):
+    for dates in issued:
         due_times.append(due_dates.compute_due_time(dates.not_before, dates.not_after, due_dates.DEFAULT_AHEAD))
     row["needed_from"] = times.format_time(min(due_times))
     if row["state"] == UNKNOWN:
@@ -235,11 +234,11 @@ def _add_offline_dates(
         row["crl_state"] = "expired" if times.parse(copy.next_update) <= now else "valid"
 
 
-def _evaluate_ca(dates: CaDates, issued: Iterable[Certificate], now: datetime.datetime) -> str:
+def _evaluate_ca(dates: CaDates, issued: Iterable[InstalledCertificate], now: datetime.datetime) -> str:
     """Return a CA's state. It is due when rotations warn of its expiry."""
     if times.parse(dates["not_after"]) <= now:
         return "expired"
-    lifetime = max(period.not_after - period.not_before for period in map(_parse_dates, issued))
+    lifetime = max(period.not_after - period.not_before for period in issued)
     return "due" if (times.parse(dates["notice"]) - now).days < lifetime.days else "valid"
 
 

@@ -36,23 +36,23 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     archive_defects,
     certificate_standing,
+    certificates_in_use,
+    exported_certificates,
     owner_spellings,
     people,
     standing,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import entry_issuers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.exported_certificates import ExportedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import exported_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.exported_certificates import ExportedCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 #: Most urgent first.
 STATES = ("banned", "revoked", "expired", "overdue", "unrecoverable", "due", "valid")
-#: The playbooks that deliver keys.
-PEOPLE = "people"
-DELIVER = "deliver"
+PEOPLE = certificates_in_use.PEOPLE
+DELIVER = certificates_in_use.DELIVER
 _MAX_EXAMPLES = 3
 
 
@@ -63,6 +63,7 @@ class Deliveries:
     people: People
     rows: Sequence[DeliveredRow] = ()
     former_ca: Sequence[str] = ()
+    in_use: Sequence[certificates_in_use.CertificateInUse] = ()
 
 
 def read(
@@ -90,7 +91,9 @@ def read(
     exported = exported_certificates.read(vault, archives, events, list_key_ids(known))
     rows += _describe_exports(vault, _drop_succeeded_by_people(exported, known), calendar)
     rows.sort(key=lambda row: (row["expires"], row["owner"]))
-    return Deliveries(known, rows, sorted(former_ca))
+    usable = {row["key_id"] for row in rows if row["state"] not in ("banned", "revoked")}
+    in_use = certificates_in_use.list_delivered(vault, known, [item for item in exported if item.key_id in usable])
+    return Deliveries(known, rows, sorted(former_ca), in_use)
 
 
 def has_left(person: Person, known: People) -> bool:

@@ -109,7 +109,7 @@ def read_status(
         "vault": vault.address,
         "stale": _explain_stale_vault(vault) or lost_bans.explain(vault, events),
         "counts": _count_keys_by_state(archived, len(survey.keys)),
-        "certificates": certificates or certificate_states.read_report(vault, hosts, events).summary,
+        "certificates": certificates or certificate_states.read_report(vault, hosts, events, delivered.in_use).summary,
         "delivered": deliveries.summarize(delivered),
         "disks": disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
         "differences": key_differences.describe(vault, differences, survey, inventory),

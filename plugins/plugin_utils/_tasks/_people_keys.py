@@ -35,7 +35,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, location_notes, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificates_in_use,
+    holders,
+    location_notes,
+    standing,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people as ledger_people
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
@@ -98,6 +103,8 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> TaskResult:
     _report_plan(people_run)
     standing_changes.apply(people_run)  # 2
     unfit_keys.respond(people_run)
+    everyone = {**people_run.observed.people.by_id, **people_run.people}
+    certificates_in_use.DeliveredCas(task.vault, task.check_mode).include_people(everyone.values())
     leftovers.remove(people_run)  # 3
     address_book.update(people_run)
 

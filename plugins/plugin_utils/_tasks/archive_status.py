@@ -62,11 +62,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         matches, find_warnings = _find_keys(task, survey, find) if find else ([], [])
         events, index = activity.read_events_and_index(task.vault)
         histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
-        certificates = certificate_states.read_report(task.vault, hosts, events)
+        delivered = deliveries.read(task.vault, survey.archives, events)
+        certificates = certificate_states.read_report(task.vault, hosts, events, delivered.in_use)
         volumes = volume_states.read_rows(task.vault, survey, hosts)
         disks = volume_states.summarize(volumes)
         open_steps = incident_steps.find(task.vault, survey, hosts, task.read_shared_keys)
-        delivered = deliveries.read(task.vault, survey.archives, events)
         status = status_data.read_status(
             task.vault,
             survey,

@@ -203,9 +203,8 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     has_new_checks = False
     disk_messages: list[str] = []
     if task.vault:
-        stored = _inspect_vault(task, hosts, settings.cas)
+        stored = _inspect_vault(task, hosts, settings)
         stored = incident_findings.add(task.vault, stored, task.hosts, task.inventory, task.read_shared_keys)
-        stored = delivery_findings.add(task.vault, stored, hosts, settings.renewal)
         stored = location_findings.add_differences(task.vault, stored, hosts, task.is_offline, task.hosts)
         observed_vault = disk_checks.check_fleet(task.vault, hosts, stored)
         has_new_checks, disk_messages = disk_checks.store(
@@ -350,7 +349,7 @@ def _note_unlisted_hosts(
 
 
 def _inspect_vault(
-    task: ControllerTask[protocol.Options], hosts: tuple[HostSurvey, ...], cas: Sequence[named_cas.NamedCa]
+    task: ControllerTask[protocol.Options], hosts: tuple[HostSurvey, ...], settings: all_findings.AuditSettings
 ) -> ObservedVault:
     """Read the central key archive for the audit, check its event log for a rollback, and remember the last event."""
     params = task.params
@@ -385,7 +384,8 @@ def _inspect_vault(
         observed_vault = replace(observed_vault, findings=observed_vault.findings + rollback_findings)
     task.log.remember_head(Head(*observed_vault.head))
 
-    ca_files = named_cas.read_dates(cas, task.playbook_dir)
+    observed_vault = delivery_findings.add(task.vault, observed_vault, hosts, settings.renewal)
+    ca_files = named_cas.read_dates(settings.cas, task.playbook_dir)
     observed_vault = unresolved_findings.add_vault_facts(task.vault, hosts, observed_vault, ca_files)
     expected_keys = _find_expected_keys(task, hosts, observed_vault)
     return replace(observed_vault, expected_keys=expected_keys)

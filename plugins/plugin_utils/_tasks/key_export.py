@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     PolicyRefused,
     UsageConflictRefused,
+    VaultForbidden,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
@@ -51,6 +52,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    certificates_in_use,
     delivered_certificates,
     freeze_standing,
     host_claims,
@@ -394,6 +396,11 @@ def _record_exports(
     """
     if not unrecorded:
         return
+    key_ids = {key_id for export in unrecorded for key_id in export["key_ids"]}
+    try:
+        certificates_in_use.record_export(task.vault, task.host, key_ids)
+    except VaultForbidden as error:
+        task.warn(f"the CAs of the exported certificates were not noted; use the archiver's credential: {error}")
     owners = {row["dest"]: row["key_owner"] for row in result["results"]}
     exports_by_owner: dict[str, list[protocol.UnrecordedExport]] = {}
     for export in unrecorded:

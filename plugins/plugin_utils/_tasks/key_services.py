@@ -45,7 +45,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.ser
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import members
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import delivered_crls, members
 
 _Task = ControllerTask[protocol.Options]
 
@@ -85,6 +85,14 @@ def run_as_member(membership: members.Membership, step: members.TrustStep, task:
     if not members.is_member(host, task.params["keys"]):
         return {"changed": False, "results": []}
     return step(members.Member(host, task.params["keys"], membership, task.transport == "local"))
+
+
+def run_as_station(station: delivered_crls.Station, task: _Task) -> TaskResult:
+    """Plan the renewal of the CRLs that a host's delivered certificates need. The host is not contacted."""
+    # Not at the top: most hosts deliver nothing.
+    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import delivered_crls
+
+    return delivered_crls.plan(station, task.describe_host(), task.transport == "local")
 
 
 def _select_items(task: _Task, keys: Collection[str]) -> list[protocol.KeyItem]:

@@ -6,12 +6,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError, OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -32,7 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes, known_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import ca_reports
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import ca_reports, delivered_crls
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -144,10 +145,6 @@ def report_to_members(
 ) -> TaskResult:
     """Return a CA's certificates and CRLs for its members. With ``renews``, first sign the CRLs that are due."""
 
-    def read() -> CaCopy:
-        reply = task.call(protocol.COPY, None, offline=True)  # the copy of an online CA would have only its dates
-        return absent_cas.parse_copy(task.host, task.params, reply.raw.get("ca_copy"))
-
     def renew() -> TaskResult:
         send = partial(task.send, **_read_secrets(play, ca))
         result = run(replace(task, send=send, show=lambda _line: None))
@@ -155,7 +152,29 @@ def report_to_members(
             return result
         return add_warnings(result, _update_online_copy(task))
 
+    read = partial(_read_copy, task)
     return ca_reports.gather(ca_reports.Visit(ca, task.vault, task.check_mode, read, renew if renews else None))
+
+
+def renew_if_needed(
+    play: PlayAccess, ca: InventoryCa, needed: Collection[str], task: ControllerTask[protocol.Options]
+) -> TaskResult:
+    """Sign a CA's due CRLs if it has a key with a ``needed`` identifier. The result has all its ``ca_ids``."""
+    try:
+        ca_ids = ca_reports.list_identifiers(_read_copy(task))
+    except KeyopsError as error:
+        ca_ids = delivered_crls.list_known_ids(task.vault, ca)
+        if ca_ids.isdisjoint(needed):
+            return {"changed": False, "ca_ids": [], "absence": f"{ca.describe()} was not read: {error}"}
+    if ca_ids.isdisjoint(needed):
+        return {"changed": False, "ca_ids": []}
+    send = partial(task.send, **_read_secrets(play, ca))
+    return {**run(replace(task, send=send)), "ca_ids": sorted(ca_ids)}
+
+
+def _read_copy(task: ControllerTask[protocol.Options]) -> CaCopy:
+    reply = task.call(protocol.COPY, None, offline=True)  # the copy of an online CA would have only its dates
+    return absent_cas.parse_copy(task.host, task.params, reply.raw.get("ca_copy"))
 
 
 def _read_secrets(play: PlayAccess, ca: InventoryCa) -> dict[str, Any]:

@@ -88,6 +88,11 @@ def gather(visit: Visit) -> TaskResult:
     return result
 
 
+def list_identifiers(copy: CaCopy) -> set[str]:
+    """Return the key identifiers of a CA's current key, and of the former keys that renew their CRLs."""
+    return {copy.id, *(crl["id"] for crl in copy.former)}
+
+
 def _ask(visit: Visit, result: TaskResult) -> CaReport:
     """Return the report of a CA after its CRLs are renewed, and add the changes and warnings to ``result``."""
     copy = visit.read()

@@ -34,7 +34,7 @@ def list_needed(host: ManagedHost, request: TrustRequest, entries: Sequence[Form
     if host.vault is None or not entries:
         return [entry["ca_id"] for entry in entries if entry["is_own"]]
 
-    dependence = CaDependence(host.vault, dict.fromkeys([*host.all_names, host.name]))
+    dependence = CaDependence(host.vault, dict.fromkeys([*host.all_names, host.name]), host.check_mode)
     roots = [entry for entry in entries if entry["key_id"]]
     needed = [root["ca_id"] for root in roots if dependence.needs_root(root["ca_id"], root["key_id"])]
     root_ids = {*needed, *map(trusted_cas.read_identifier, trusted_cas.load(request["roots"]))}

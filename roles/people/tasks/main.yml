@@ -33,7 +33,7 @@
   run_once: true
   when: not (keyops_strict | bool)
 
-- name: Fail for the people who have a problem
+- name: Fail for the people and CRLs that have a problem
   keyops.lifecycle._fail:
     failures: "{{ [dict(__keyops_people.problem, remedies=__keyops_people.remedies | default([]))] }}"
   when: __keyops_people.problem is defined

@@ -34,6 +34,7 @@ def build_examples():
         "managed_key": paths.managed_key(DIGEST, DIGEST[:48]),
         "manifest": paths.MANIFEST,
         "owner_journal": paths.owner_journal("unfinished", 7),
+        "delivered_cas": paths.observed_ca("delivered", 7),
         "pki_engines": paths.observed_ca("engines", 7),
         "replaced_key": paths.replaced_key(DIGEST[:40]),
     }

@@ -4,7 +4,7 @@
 
 """Find the certificates of the keys that key_export has handed over, and that their hosts have then removed.
 
-Only events and notes that every release has written are read. The result is only reported.
+Only events and notes that every release has written are read.
 """
 
 from __future__ import annotations
@@ -18,9 +18,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_keys, owner_spellings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_keys, owner_spellings, records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _OWNER_PREFIX = "key owner "
@@ -83,6 +84,14 @@ def read(
     certificates.sort(key=lambda certificate: certificate.not_after)
     latest = {certificate.key_id: certificate for certificate in certificates}
     return list(latest.values())
+
+
+def read_all(vault: Vault) -> list[ExportedCertificate]:
+    """Return a certificate for each delivered key that has one. This reads the whole log."""
+    events, _index = event_index.read_selected(vault, event_index.Selection("export", may_be_needed, is_needed))
+    revisions = records.read_valid(vault, _find_delivered(events))
+    archives = {key_id: found for key_id, found in revisions.items() if found}
+    return read(vault, archives, events, skipped=())
 
 
 def _find_delivered(events: Iterable[Event]) -> dict[str, Event]:

@@ -1,0 +1,110 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Have the CAs renew the CRLs that a host's certificates need, and those that it has delivered."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from functools import partial
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants, crl_renewals
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Ticket
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_services
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import delivered_crls
+
+#: By the position of an item or entry that has it, each issuer.
+Issuers = Mapping[int, Mapping[str, Any]]
+#: An errand, with the opening of a message for its failure.
+Renewal = tuple[str, Ticket[Any]]
+
+
+def ask_issuers(run: Run, issuers: Issuers, dependants: Mapping[str, ca_dependants.Dependant]) -> list[Renewal]:
+    """Send an errand to each CA on a host or a token."""
+    sent: list[Renewal] = []
+    for renewal in crl_renewals.select(issuers):
+        settings = issuers[renewal["key_index"]]["authority"]
+        host = str(settings.get("host") or "")
+        certificate = settings.get("certificate")
+        errand = kinds.RenewCrl(
+            host=host,
+            label=f"CRL of {certificate}",
+            batch=f"CRL {run.scope} {renewal['ca']}",
+            position=renewal["key_index"],
+            days=renewal["days"],
+            dependants=dependants,
+        )
+        sent.append((_describe_failure(host, certificate), run.send(errand)))
+    return sent
+
+
+def list_problems(renewals: Iterable[Renewal]) -> list[Problem]:
+    """Return the problems of the errands that are answered."""
+    found = []
+    for context, ticket in renewals:
+        if ticket.answer.problem:
+            found.append(problems.add_context(ticket.answer.problem, context, HostError))
+    return found
+
+
+def renew_for_people(run: Run, entries: Iterable[Mapping[str, Any]] | None, default_issuer: object) -> list[Problem]:
+    """Renew the CRLs that a station's people need, and return the problems. The entries must be valid."""
+    chosen = [entry.get("issuer") or default_issuer for entry in entries or [{}]]
+    issuers = {position: issuer for position, issuer in enumerate(chosen) if isinstance(issuer, Mapping)}
+    return renew_delivered(run, issuers, has_people=True, has_exports=False)
+
+
+def renew_delivered(run: Run, issuers: Issuers, has_people: bool, has_exports: bool) -> list[Problem]:
+    """Renew the CRLs that the host's delivered certificates need, and return the problems.
+
+    While none of them is due, an issuer's failure is only a warning. The arguments are those of a ``Station``.
+    """
+    station = delivered_crls.Station(run.play, run.scope, issuers, has_people, has_exports)
+    entry = partial(key_services.run_as_station, station)
+    plan = run.call("key_services", {"keys": []}, "archiver", common=[], entry=entry)
+    if plan.get("failed"):
+        return [problems.add_context(problems.read(plan), "the CRLs of delivered certificates were not renewed")]
+    if "due" not in plan:
+        return []
+
+    own = ask_issuers(run, issuers, {})
+    searches = [_ask_declared(run, ca, list(plan["due"])) for ca in plan["cas"]]
+    run.wait()
+
+    found = [*map(problems.read, plan["errors"]), *list_problems([*own, *searches])]
+    distinct = {problem["msg"]: problem for problem in found}
+    if distinct and plan["due"]:
+        return list(distinct.values())
+    for warning in [*distinct, *_warn_of_missing_cas(plan["due"], searches)]:
+        run.warn(warning)
+    return []
+
+
+def _ask_declared(run: Run, ca: Mapping[str, Any], needed: list[str]) -> Renewal:
+    certificate = ca["options"]["certificate"]
+    batch = f"needed CRL {run.scope} {ca['name']}"
+    errand = kinds.RenewNeededCrl(host=ca["host"], label=f"CRL of {certificate}", batch=batch, ca=ca, needed=needed)
+    return _describe_failure(ca["host"], certificate), run.send(errand)
+
+
+def _describe_failure(host: str, certificate: object) -> str:
+    return f"the CA {certificate} on {host or 'the controller'} cannot renew its CRL"
+
+
+def _warn_of_missing_cas(due: Mapping[str, str], searches: Iterable[Renewal]) -> list[str]:
+    """Return warnings if no CA that has answered has the key for a due CRL."""
+    replies = [ticket.answer.reply or {} for _context, ticket in searches]
+    found = {ca_id for reply in replies for ca_id in reply.get("ca_ids", ())}
+    warnings = [
+        f"Delivered certificates need {crl}, which is due, but no declared CA that has answered has that key. "
+        "Keep that CA declared, as an issuer or an item, until they have expired"
+        for ca_id, crl in due.items()
+        if ca_id not in found
+    ]
+    absences = [reply["absence"] for reply in replies if "absence" in reply]
+    return warnings + absences if warnings else []

@@ -1,0 +1,110 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide which CAs a station asks to renew the CRLs that its delivered certificates need.
+
+The issuers of ``keyops_people_keys`` are asked in every run, as those of a host's items are. Any other declared CA,
+such as a former issuer or a root, is asked only while the vault shows that a needed CRL is due.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import asdict, dataclass, field
+from typing import Any
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import attach
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory, InventoryCa
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificates_in_use, known_cas, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import ca_reports
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+
+
+@dataclass(frozen=True)
+class Station:
+    """A host that may have delivered certificates.
+
+    Attributes:
+        scope: The hosts with the same text share the search of the inventory.
+        issuers: Its people's issuers, by the position of an entry that has each.
+    """
+
+    play: PlayAccess
+    scope: str
+    issuers: Mapping[int, Mapping[str, Any]] = field(repr=False)
+    has_people: bool
+    has_exports: bool
+
+
+def plan(station: Station, host: ManagedHost, is_local: bool) -> TaskResult:
+    """Renew the CRLs of the issuers whose keys are files on the controller, and return what remains.
+
+    Returns:
+        Unless nothing was delivered: in ``due``, a description of each due CRL by key identifier; in ``cas``, the
+        declared CAs that may have those keys; and in ``errors``, why an issuer has failed.
+    """
+    vault = host.vault
+    if vault is None or isinstance(vault, EmptyVault):
+        return {"changed": False}
+    delivered = certificates_in_use.DeliveredCas(vault, host.check_mode)
+    if station.has_people:
+        delivered.include_people()
+    if station.has_exports:
+        delivered.include_exports()
+    uses = delivered.list_uses(host.name)
+    if not uses:
+        return {"changed": False}
+
+    upkeep = _renew_on_controller(station, host)
+    names = {ca_id: f"a CA above {use.issuer}" for use in uses for ca_id in use.lineage}
+    names.update({use.ca_id: f"the CA {use.issuer}" for use in uses})
+    expiries = known_cas.find_due_crls(vault, names)
+    due = {ca_id: escape_controls(f"the CRL of {names[ca_id]}, valid until {end}") for ca_id, end in expiries.items()}
+
+    cas = []
+    if due:
+        try:
+            cas = CaInventory(station.play.templar, station.play.variables, is_local).list_all(station.scope)
+        except OptionError as error:
+            upkeep.warnings.append(f"The inventory was not searched for the CAs whose CRLs are due: {error}")
+    return {
+        "changed": bool(upkeep.renewed_crls),
+        "warnings": upkeep.warnings,
+        "due": due,
+        "cas": [asdict(ca) for ca in cas if _may_sign(vault, ca, due)],
+        "errors": [attach({"msg": row["message"], "error_class": row["class"]}) for row in upkeep.errors.values()],
+    }
+
+
+def list_known_ids(vault: Vault, ca: InventoryCa) -> set[str]:
+    """Return the key identifiers that a CA had when a run last reached it. An online CA may have further ones."""
+    copy = ca_copies.read(vault, ca.host, ca.options["key"])
+    return ca_reports.list_identifiers(copy) if copy else set()
+
+
+def _may_sign(vault: Vault, ca: InventoryCa, ca_ids: Collection[str]) -> bool:
+    """Return whether a CA is in service, and may have one of these keys."""
+    if ca.host and standing.find_out_of_service(vault, [ca.host]):
+        return False
+    known = list_known_ids(vault, ca) if ca.options.get("offline") else set()
+    return not known or not known.isdisjoint(ca_ids)
+
+
+def _renew_on_controller(station: Station, host: ManagedHost) -> issuer_upkeep.Upkeep:
+    issuers = {str(position): issuer for position, issuer in station.issuers.items()}
+    upkeep = issuer_upkeep.Upkeep()
+    issuer_upkeep.renew_crls(upkeep, issuers, host.vault, host.playbook_dir, host.check_mode)
+    for line in upkeep.describe_renewals(host.check_mode):
+        host.show(line)
+    if not host.check_mode:
+        upkeep.warnings += issuer_upkeep.record_dates(issuers, host.vault, host.playbook_dir)
+    return upkeep
