@@ -150,6 +150,7 @@ def test_the_replacement_of_a_written_off_key_keeps_all_promises(staff_site):
     for agent in simulation.world.office.list_current():
         agent.has_keys = False
     agents.report_lost_agents(simulation, replaces=True)
+    simulation.list_archived_keys()[0].is_loss_accepted = True
     assert simulation.run(Run("agents", {"keyops_write_off": person.id, "keyops_reason": "quorum lost"})).succeeded
 
     assert staff_site.run(Manner(is_previewed=True, is_repeated=True)).succeeded
