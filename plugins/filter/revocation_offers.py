@@ -62,8 +62,7 @@ _value:
 
 from collections.abc import Callable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_offers import build
 
 
 def revocation_offers(
@@ -76,22 +75,8 @@ def revocation_offers(
     """Return the options of the module issuer_revocation for each issuer and reason."""
     offers: list[dict[str, object]] = []
     for issuer in issuers:
-        certificates = list(to_revoke)
-        if _may_have_lost_records(issuer):
-            certificates.extend(to_confirm)
-        stolen = [certificate for certificate in certificates if certificate in compromised]
-        others = [certificate for certificate in certificates if certificate not in compromised]
-        if stolen:
-            offers.append({"issuer": issuer, "certificates": stolen, "reason": "keyCompromise"})
-        offers.append({"issuer": issuer, "certificates": others, "reason": reason})
+        offers += build(issuer, to_revoke, to_confirm, reason, compromised)
     return offers
-
-
-def _may_have_lost_records(issuer: object) -> bool:
-    try:
-        return registry.load(issuer).has_own_records
-    except OptionError:  # it may be meant as such a CA; issuer_revocation then names the mistake
-        return True
 
 
 class FilterModule:

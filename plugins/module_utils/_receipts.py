@@ -61,6 +61,11 @@ def read_receipt(state_dir: str, key_id: str) -> Receipt | None:
     return receipt
 
 
+def has_receipt(state_dir: str, key_id: str) -> bool:
+    """Return whether this host has a receipt for a key, even a damaged one."""
+    return os.path.lexists(_build_receipt_path(state_dir, key_id))
+
+
 def read_all(state_dir: str) -> tuple[list[Receipt], list[str]]:
     """Return this host's valid archiving receipts, even of removed keys, and a message for each unreadable one."""
     directory = os.path.join(state_dir, "receipts")

@@ -131,7 +131,7 @@ to_recover:
   type: list
   elements: dict
 to_revoke:
-  description: The PEM certificates to revoke, by reason.
+  description: The PEM certificates to offer to the CAs.
   returned: if there are any
   type: dict
 error_class:

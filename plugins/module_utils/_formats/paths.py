@@ -269,6 +269,11 @@ def reported_revocation(certificate_digest: str) -> str:
     return REPORTED_REVOCATIONS + certificate_digest
 
 
+def withheld_revocations(name: str, number: int) -> str:
+    """Return the vault path of a note in the journal of the revocations that are on no CRL yet."""
+    return f"signing/ca/{name}{number:012d}"
+
+
 def tainted_ca(key_id: str) -> str:
     """Return the vault path of the note that a certificate of a CA's key was revoked for compromise."""
     return TAINTED_CAS + key_id

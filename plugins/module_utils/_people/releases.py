@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, safe_directories, safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import NewFile
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people import delivery_receipts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import (
     Layout,
     check_delivered_path,
@@ -101,6 +102,7 @@ def _stage(layout: Layout, work: WorkDirectory, record: Record, request: Release
         _remove_staged(layout, record, work.token)
         record = replace(record, file=file_path, page=page_path)
         work.write_record(record)
+    delivery_receipts.write(layout, work.path, file_path)
     copies = []
     for path, content in zip((file_path, page_path), package):
         copies.append(NewFile(_locate_staged(path, work.token), content, _choose_mode(os.path.dirname(path))))

@@ -49,6 +49,16 @@ class Totals(TypedDict):
     pages: int
 
 
+class OpenRevocations(TypedDict):
+    """The PEM certificates to offer to the CAs."""
+
+    to_revoke: list[str]
+    #: Those that the vault notes as revoked.
+    to_confirm: list[str]
+    #: Those of both lists whose keys are stolen.
+    compromised: list[str]
+
+
 class HistoryRequest(TypedDict):
     """The keys of one owner in a person's history, with the options of recovery_request and key_recovery."""
 
@@ -123,6 +133,8 @@ class Station(TypedDict):
     certificates: dict[str, str]
     #: By the location of a key in a working directory, the path of the note that its certificate was refused.
     refusals: dict[str, str]
+    #: By the ID of each key that has left this station, the path of its certificate. The name begins with the person.
+    delivered: dict[str, str]
 
 
 class PackedKey(TypedDict):

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import address_book, releases
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people import address_book, delivery_receipts, releases
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import Layout, is_work_name, list_names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import WorkDirectory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
@@ -57,6 +57,7 @@ def _inspect(layout: Layout, request: protocol.InspectRequest) -> protocol.Stati
         waiting=waiting,
         certificates=address_book.read_fingerprints(layout),
         refusals=_find_refusals(layout, work.values()),
+        delivered=delivery_receipts.list_delivered(layout),
     )
 
 

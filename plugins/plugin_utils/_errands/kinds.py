@@ -117,6 +117,28 @@ class RevokeCertificates(CaErrand[TaskResult]):
 
 
 @dataclass(frozen=True, kw_only=True)
+class RevokeAtDeclaredCa(CaErrand[TaskResult]):
+    """Do as ``RevokeCertificates`` at a CA that need not be an issuer. ``ca`` has the fields of an ``InventoryCa``."""
+
+    ca: Mapping[str, Any]
+    certificates: Sequence[str]
+    reason: str
+
+    @classmethod
+    def perform(cls, errands: Sequence[RevokeAtDeclaredCa], supplies: Supplies) -> Sequence[Answer[TaskResult]]:
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import revoked_certificates
+
+        [errand] = errands
+        ca = InventoryCa(**errand.ca)
+        options = {name: value for name, value in ca.options.items() if value not in (None, "")}
+        options.update(supplies.select_vault(), certificates=errand.certificates, reason=errand.reason)
+        entry = partial(revoked_certificates.revoke_at_declared_ca, supplies.play, ca)
+        result = supplies.play.run_module("revoked_certificates", options, entry)
+        return [Answer({name: result[name] for name in ("results", "msg", "crl") if name in result})]
+
+
+@dataclass(frozen=True, kw_only=True)
 class ReadTrust(CaErrand[Mapping[str, Any]]):
     """Read a CA's certificates and CRLs for its members. The reply has the fields of a ``CaReport``.
 

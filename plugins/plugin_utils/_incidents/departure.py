@@ -51,6 +51,10 @@ _SPARED_STEP = (
     "Decide on each spared key of a server, which is no longer renewed. To keep it, give its item another key_owner "
     "and run provision. To revoke its certificate, give it an item with state: absent and repeat this command."
 )
+_SPARED_BY_LIST_STEP = (
+    "To keep it, give its item another key_owner and run provision. To revoke it, give it an item with state: absent, "
+    "and run compromise with keyops_departed_owner"
+)
 _STILL_ON_HOSTS = "May still be on hosts; give each an item with state: absent, and run provision"
 
 
@@ -112,6 +116,7 @@ class Departure:
         spared = self._spare_servers(known, selected, items)
         serials = self.options["revoked_by_hand"]
         if former_owners is not None:
+            spared.update(_spare_all_servers_and_cas(known, selected))
             serials = revocations.drop_other_serials(serials, serials, selected.certificates)
         revoked = revocations.group_by_status(self.vault, selected.certificates, self.options["revoked"], serials)
 
@@ -135,7 +140,9 @@ class Departure:
             (_STILL_ON_HOSTS, [copy.describe() for copy in own_copies]),
         ]
         manual_steps = self._list_manual_steps(passed_copies)
-        if spared:
+        if spared and former_owners is not None:
+            manual_steps += [f"{_SPARED}: {line}. {_SPARED_BY_LIST_STEP}" for line in sorted(spared.values())]
+        elif spared:
             manual_steps.append(_SPARED_STEP)
         changed = not has_left or bool(revoked.newly_revoked)
         return Outcome(changed, sections, revoked, manual_steps, selected.key_ids, own_copies)
@@ -292,6 +299,17 @@ def resolve_owner(vault: Vault, name: str, items: Sequence[OwnedItem], hosts: Co
     owner = owner_names.resolve(vault, name, is_owner, ignores_case=True)
     owner.require_unambiguous("departed_owner")
     return owner
+
+
+def _spare_all_servers_and_cas(known: KnownKeys, selected: OwnerKeys) -> dict[str, str]:
+    """Take their certificates out of ``selected``, even unused ones: the editor of a list must not end them."""
+    spared = {}
+    for certificate in list(selected.certificates):
+        if certificate.key_id not in known.recipients and owner_keys.is_for_server_or_ca(certificate):
+            selected.certificates.remove(certificate)
+            selected.key_ids.discard(certificate.key_id)
+            spared[certificate.key_id] = certificate.summary
+    return spared
 
 
 def _is_in_use(copy: Copy) -> bool:

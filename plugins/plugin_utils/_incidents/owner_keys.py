@@ -137,6 +137,11 @@ def select(
     return selected
 
 
+def is_for_server_or_ca(certificate: Certificate) -> bool:
+    """Return whether others than a person may depend on a certificate."""
+    return bool(certificate.description["ca"]) or certified_names.read_certificate(certificate.der).is_server
+
+
 def _list_keys_of_other_people(known: KnownKeys, owner: str, own_names: Set[str]) -> set[str]:
     """Return the IDs of the keys that were generated for another person, or whose owner is another person's name."""
     foreign = {key_id for key_id, person_id in known.recipients.items() if person_id != owner}

@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     certificate_standing,
     unexpired_certificates,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, reported_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
@@ -35,6 +35,7 @@ class RevocationStatus:
         to_revoke: The PEM certificates to offer to the issuers for revocation.
         to_confirm: The PEM certificates that the vault notes as revoked, to offer again to the user's own CAs, whose
             records may have been lost since.
+        finished: The digests of the certificates that need nothing more, once ``to_confirm`` has been offered.
         done: A line for each revoked certificate.
         crls: The paths of the CRL files that list those certificates.
         by_hand: A line for each certificate that is in ``to_revoke``, or whose revocation a CA failed to confirm.
@@ -47,6 +48,7 @@ class RevocationStatus:
     newly_revoked: dict[str, str] = field(default_factory=dict)
     to_revoke: list[str] = field(default_factory=list)
     to_confirm: list[str] = field(default_factory=list)
+    finished: set[str] = field(default_factory=set)
     done: list[str] = field(default_factory=list)
     crls: set[str] = field(default_factory=set)
     by_hand: list[str] = field(default_factory=list)
@@ -126,6 +128,7 @@ def group_by_status(
     recorded = certificate_standing.find_revoked_in_incidents(
         vault, (certificate.digest for certificate in certificates)
     )
+    noted = recorded - certificate_standing.find_withheld(vault, recorded)
     result = RevocationStatus()
     for certificate in certificates:
         if certificate.description["ca"]:
@@ -134,20 +137,22 @@ def group_by_status(
         outcome = outcomes_by_digest.get(certificate.digest, {})
         if outcome.get("crl"):
             result.crls.add(escape_controls(str(outcome["crl"])))
-        is_noted = certificate.digest in recorded
+        is_noted = certificate.digest in noted
         is_revoked_by_issuer = outcome.get("state") == "revoked"
         if is_revoked_by_issuer or _normalize_serial(certificate.description["serial"]) in serials:
             result.done.append(certificate.summary)
+            result.finished.add(certificate.digest)
             if not is_noted:
                 result.newly_revoked[certificate.digest] = "issuer" if is_revoked_by_issuer else "operator"
         elif outcome.get("recorded"):
             result.unpublished.append(f"{certificate.summary}: {outcome.get('problem')}")
-            if not is_noted:  # any later run may publish it, so the vault must know of it now
+            if certificate.digest not in recorded:  # any later run may publish it, so the vault must know of it now
                 result.newly_revoked[certificate.digest] = "issuer"
         elif is_noted:
             _add_noted(result, certificate, outcome, certificate.key_id in keys_in_use)
         elif certificate.description["self_signed"]:
             result.self_signed.append(certificate.summary)
+            result.finished.add(certificate.digest)
         elif certificate.key_id in keys_in_use:
             result.waiting.append(certificate.summary)
         else:
@@ -175,6 +180,7 @@ def _add_noted(status: RevocationStatus, certificate: Certificate, outcome: Mapp
         )
     else:
         status.done.append(certificate.summary)
+        status.finished.add(certificate.digest)
 
 
 def list_event_keys(certificates: Iterable[Certificate], status: RevocationStatus) -> list[tuple[str, str]]:
@@ -196,6 +202,8 @@ def record(vault: Vault, certificates: Iterable[Certificate], status: Revocation
         if certificate.digest in status.newly_revoked:
             revoked.append(KnownCertificate(certificate.key_id, "", certificate.der))
     key_notes.add_certificates(vault, revoked)
+    withheld = status.newly_revoked.keys() - status.finished
+    reported_revocations.update_withheld(vault, withheld, confirmed=status.finished)
     key_notes.add_revocations(vault, status.newly_revoked)
 
 

@@ -118,6 +118,13 @@ def find_revoked_in_incidents(vault: Vault, digests: Iterable[str]) -> set[str]:
     return {path.removeprefix(paths.REVOKED) for path in existing}
 
 
+def find_withheld(vault: Vault, digests: Collection[str]) -> set[str]:
+    """Return those of the digests of revoked certificates that no CRL is known to list, since their CA withheld it."""
+    if not digests:
+        return set()
+    return reported_revocations.read_withheld(vault).intersection(digests)
+
+
 def has_revocations(vault: Vault) -> bool:
     """Return whether the vault notes any revocation of an incident."""
     return bool(vault.list(paths.REVOKED, limit=1))

@@ -509,6 +509,15 @@ KINDS = (
         Merge.JOURNAL,
     ),
     Kind(
+        "withheld_revocations",
+        "list of revocations that are on no CRL",
+        "signing/ca/withheld<n12>",
+        "keyops-journal",
+        _OBSERVERS,
+        Damage.EMPTIES,
+        Merge.JOURNAL,
+    ),
+    Kind(
         "open_requests",
         "list of requests that CAs hold",
         "signing/pending/<id32><n12>",

@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     person_notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import Ownership
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
@@ -141,6 +142,21 @@ class Ownerships:
         on_host = self._key_ids_by_host.get(host, {})
         stored = location if location in on_host else spellings.choose(location, on_host)
         return on_host[stored] if stored else []
+
+
+def find_owners(vault: Vault, evidence: KeyEvidence) -> dict[str, set[str]]:
+    """Return the normalized owners that the holders of a few keys have named, without reading all keys."""
+    owners: dict[str, set[str]] = {key_id: set() for key_id in evidence.key_ids}
+    for key_id, revisions in evidence.archives.items():
+        owners[key_id].update(owner_spellings.normalize(record.key_owner) for record in revisions)
+
+    key_ids_by_host: dict[str, set[str]] = {}
+    for proof in evidence.proofs:
+        key_ids_by_host.setdefault(proof.host, set()).add(proof.key_id)
+    for host, key_ids in key_ids_by_host.items():
+        for key_id, owner in owner_notes.read_owners(vault, host, key_ids).items():
+            owners[key_id].add(owner_spellings.normalize(owner))
+    return owners
 
 
 def _select_unlisted(proofs: Collection[Ownership], hosts: Set[str]) -> set[tuple[str, str]]:

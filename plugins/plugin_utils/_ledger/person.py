@@ -102,6 +102,7 @@ class Delivery:
         keys: They are known from the stage WRITTEN on; those of a history from its recovery request on.
         digest: The SHA-256 digest of the file.
         file: The path on the station from which the file is taken; likewise ``page``.
+        page_key_id: The ID of the key to which the page is encrypted; empty if there is none, or it is unknown.
         waiting: Those of the two paths that the last run has found on the station.
         held: In the stage STARTED, the requests that the CA holds for approval or has denied.
         is_withdrawn: Whatever has not been taken is deleted, and the stage no longer advances.
@@ -125,6 +126,7 @@ class Delivery:
     waiting: tuple[str, ...] = ()
     held: tuple[HeldRequest, ...] = ()
     is_withdrawn: bool = False
+    page_key_id: str = ""
 
     @property
     def is_history(self) -> bool:
@@ -160,17 +162,15 @@ class Order:
 
 @dataclass(frozen=True)
 class Revocation:
-    """Certificates of a key that have yet to be revoked.
+    """A key that an event has selected, until its CA has confirmed the revocation of its certificates.
 
     Attributes:
         digest: The fingerprint of the one certificate; empty for all of the key's.
-        waits: It is revoked only once the person's new keys are ready.
     """
 
     key_id: str
     reason: str
     digest: str = ""
-    waits: bool = False
 
 
 @dataclass(frozen=True)

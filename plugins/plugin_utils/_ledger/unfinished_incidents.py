@@ -129,7 +129,9 @@ def _list_valid_certificates(vault: Vault, archives: Archives, key_ids: Collecti
     if not issued:
         return []
     revoked = certificate_standing.find_directly_revoked(vault, [Leaf(certificate.der) for certificate in issued])
-    return [certificate for certificate in issued if Leaf(certificate.der) not in revoked]
+    done = {leaf.digest for leaf in revoked}
+    done -= certificate_standing.find_withheld(vault, done)
+    return [certificate for certificate in issued if certificate.digest not in done]
 
 
 def _find_interrupted_retirements(vault: Vault, retired: Mapping[str, standing.HostState]) -> Iterator[OpenStep]:

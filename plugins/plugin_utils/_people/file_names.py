@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
@@ -25,6 +26,12 @@ def name_delivery(person: Person, delivery: Delivery) -> str:
 def name_certificate(person: Person, entry: str) -> str:
     """Return the name of a person's certificate in the address book."""
     return f"{_format_id(person)}_{entry}.pem"
+
+
+def find_person_id(name: str, people: Iterable[Person]) -> str:
+    """Return the ID of the person to whom a file's name refers, or that part of the name if there is none."""
+    part = name.partition("_")[0]
+    return next((person.id for person in people if _format_id(person) == part), part)
 
 
 def _format_id(person: Person) -> str:

@@ -6,16 +6,22 @@
 
 from __future__ import annotations
 
+import datetime
+from collections.abc import Iterable
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
 
 _VARIABLE = "keyops_people_passwords_to"
 _PLAINTEXT_VARIABLE = "keyops_people_plaintext_pages"
 #: No path is longer. Such a value may be a pasted key, which a message must not quote.
 _MAX_PATH_LENGTH = 1024
+_EXPIRY_NOTICE = datetime.timedelta(days=30)
 
 
 def read_recipient(passwords_to: str | None, plaintext_pages: bool) -> bytes | None:
@@ -42,6 +48,32 @@ def read_recipient(passwords_to: str | None, plaintext_pages: bool) -> bytes | N
     certificate = agent_certificate.read_certificate(text, _VARIABLE, times.now())
     agent_certificate.check_can_encrypt(certificate, _VARIABLE)
     return certificate
+
+
+def warn_of_expiry(recipient: bytes, now: datetime.datetime) -> list[str]:
+    """Return a warning if the help desk's DER certificate expires soon."""
+    expiry = agent_certificate.get_validity_time(x509_loading.load_certificate(recipient), "not_valid_after")
+    if expiry - now > _EXPIRY_NOTICE:
+        return []
+    return [
+        f"{_VARIABLE}: the help desk's certificate expires on {expiry:%Y-%m-%d}, and no file is delivered after that. "
+        "Renew it, and keep the former key until all its pages are printed"
+    ]
+
+
+def warn_of_former_key(recipient: bytes, deliveries: Iterable[tuple[Person, Delivery]]) -> list[str]:
+    """Return a warning for each waiting page that the key of the help desk's DER certificate cannot decrypt."""
+    key_id = key_id_of_certificate(recipient)
+    warnings = []
+    for person, delivery in deliveries:
+        is_waiting = delivery.page in delivery.waiting and not delivery.is_withdrawn
+        if is_waiting and delivery.page_key_id not in ("", key_id):
+            variable = "keyops_people_new_device" if delivery.is_history else "keyops_people_resend"
+            warnings.append(
+                f"{person.id}: only the help desk's former key decrypts {delivery.page}. If that key is lost, name "
+                f"the person in {variable}"
+            )
+    return warnings
 
 
 def _read_file(path: str) -> bytes:

@@ -93,6 +93,24 @@ def find_repeated(person: Person, kind: Cause, reason: str, now: datetime.dateti
     return last if is_unfinished and now - times.parse(last.created) < REQUEST_LIFETIME else None
 
 
+def explain_repetition(person: Person, kind: Cause, reason: str, now: datetime.datetime) -> str:
+    """Return a warning if an order starts nothing, although the operator may mean a new event; otherwise ""."""
+    order = find_repeated(person, kind, reason, now)
+    if order is None:
+        return ""
+    is_delivering = any(delivery.is_in_progress for delivery in person.deliveries)
+    lacks_keys = not person.left and not person.find_current()
+    is_open = order is person.orders[-1] and (is_delivering or lacks_keys or bool(person.revocations))
+    if is_open and now - times.parse(order.created) < REQUEST_LIFETIME:
+        return ""
+    state = "is only continued" if is_open else "has already finished"
+    return (
+        f"{person.id}: the order {get_variable(kind)} of {order.created[:10]} with the reason {order.reason!r} "
+        f"{state}, so the keys that were delivered since then stay valid. To start another order, give another "
+        "keyops_reason"
+    )
+
+
 def apply(person: Person, kind: Cause, reason: str, observed: Observed, is_served: bool) -> Person:
     """Return the person after a new order, with no current key.
 
@@ -100,13 +118,10 @@ def apply(person: Person, kind: Cause, reason: str, observed: Observed, is_serve
         is_served: Whether the person gets deliveries. A lost device is reported for others too.
     """
     if kind is Cause.LOST_DEVICE:
-        person = person.with_revocations(
-            Revocation(key_id, KEY_COMPROMISE) for key_id in sorted(person.list_delivered_key_ids())
-        )
+        key_ids = person.list_delivered_key_ids().union(observed.earlier_keys.get(person.normalized_id, ()))
+        person = person.with_revocations(Revocation(key_id, KEY_COMPROMISE) for key_id in sorted(key_ids))
     else:
-        person = person.with_revocations(
-            Revocation(key_id, CESSATION, waits=True) for key_id in _list_signing_key_ids(person)
-        )
+        person = person.with_revocations(Revocation(key_id, CESSATION) for key_id in _list_signing_key_ids(person))
 
     # New keys do not replace a history that is under way; only another history does.
     replaced = [delivery for delivery in person.deliveries if kind in FOR_DEVICES or not delivery.is_history]

@@ -18,6 +18,7 @@ from dataclasses import dataclass, replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
@@ -96,7 +97,8 @@ def _locate(run: PeopleRun, parcel: Parcel) -> Delivery:
     directory = run.observed.station["directory"]
     file = posixpath.join(directory, protocol.FILES, f"{name}.p12")
     page = posixpath.join(directory, protocol.PAGES, f"{name}.txt.p7m" if run.settings.recipient else f"{name}.txt")
-    return replace(parcel.delivery, file=file, page=page, waiting=(file, page))
+    page_key_id = key_id_of_certificate(run.settings.recipient) if run.settings.recipient else ""
+    return replace(parcel.delivery, file=file, page=page, waiting=(file, page), page_key_id=page_key_id)
 
 
 def _build_package(run: PeopleRun, parcel: Parcel) -> protocol.Package:

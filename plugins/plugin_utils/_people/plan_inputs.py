@@ -31,6 +31,7 @@ class Wanted:
         orders: What the operator asks for named people, with the ``reason``.
         confirmed_departures: The number of departures that the operator has confirmed, or None.
         before: The keys from before this time are replaced if their certificates are a former CA's.
+        can_deliver: False if something is missing that only deliveries need. Only departures and orders then apply.
     """
 
     staff: StaffList
@@ -40,6 +41,7 @@ class Wanted:
     reason: str = ""
     confirmed_departures: int | None = None
     before: datetime.datetime | None = None
+    can_deliver: bool = True
 
 
 @dataclass(frozen=True)
@@ -57,6 +59,8 @@ class Observed:
         adoptable: By normalized ID, the keys that a person already has, and that may count as current.
         facts: The issuers of the keys, and the defects of their archives.
         signing_certificates: Those that a CA has issued for archived keys.
+        earlier_keys: By the normalized ID of each person who has lost a device, their keys from outside their files.
+        is_station_known: False if the station could not be inspected. ``station`` is then empty, and shows nothing.
     """
 
     now: datetime.datetime
@@ -71,6 +75,8 @@ class Observed:
     adoptable: Mapping[str, Sequence[DeliveredKey]] = field(default_factory=dict)
     facts: DeliveredFacts = field(default_factory=DeliveredFacts)
     signing_certificates: Sequence[Certificate] = ()
+    earlier_keys: Mapping[str, Collection[str]] = field(default_factory=dict)
+    is_station_known: bool = True
 
     @property
     def timestamp(self) -> str:
@@ -84,7 +90,7 @@ class Observed:
 
     def is_own(self, delivery: Delivery) -> bool:
         """Return whether this run is responsible for a delivery: its station is this one, or no longer exists."""
-        return delivery.station not in self.other_stations
+        return self.is_station_known and delivery.station not in self.other_stations
 
     def get_work(self, delivery: Delivery) -> Work | None:
         """Return the state of a delivery's working directory, or None if the station has none."""

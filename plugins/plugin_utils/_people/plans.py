@@ -51,6 +51,11 @@ class PersonPlan:
     problem: str = ""
     warnings: tuple[str, ...] = ()
 
+    @property
+    def ends_keys(self) -> bool:
+        """Whether the person has newly left, or has certificates to revoke."""
+        return bool(self.after.revocations) or bool(self.after.left and not self.before.left)
+
 
 @dataclass(frozen=True)
 class Plan:
@@ -86,7 +91,7 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
             plans[person_id] = _plan_person(person, row, person_id in listed, wanted, observed)
         if person_id not in listed and person_id not in observed.people.departed and not is_of_other_station:
             vanished.append(person.id)
-    return Plan(plans, rows, mistakes, sorted(vanished))
+    return Plan(plans, rows, mistakes, sorted(vanished) if wanted.can_deliver else ())
 
 
 def _select_rows(wanted: Wanted, observed: Observed) -> tuple[dict[str, Row], dict[str, str]]:
@@ -137,6 +142,10 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
     person = delivery_plans.observe(before, observed)  # 1
     warnings = _warn_of_lost_files(before, person, observed)
 
+    if not wanted.can_deliver and not _may_end_keys(before, row, wanted, observed):
+        is_served = row is not None and before.normalized_id not in observed.people.departed
+        return PersonPlan(before, person, row, is_served, warnings=tuple(warnings))
+
     if row:
         person = _apply_row(person, row, wanted, observed)  # 2
     # Only the list ends a departure that the list has recorded, and only compromise ends its own.
@@ -167,16 +176,22 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
     elif not is_listed:
         person = delivery_plans.withdraw_stranded(person, observed)
     person = delivery_plans.withdraw_invalid(person, observed)
-    if is_served:
+    if is_served and wanted.can_deliver:
         person = delivery_plans.withdraw_outdated(person, wanted)
     person = delivery_plans.discard_unused_keys(person, observed)
 
-    if is_served:  # 5
+    if is_served and wanted.can_deliver:  # 5
         person = delivery_plans.adopt(person, observed)
         person = delivery_plans.start_if_needed(person, wanted, observed)
     if person != before:
         person = delivery_plans.drop_finished(person, observed)
     return PersonPlan(before, person, row, is_served, problem, tuple(warnings))
+
+
+def _may_end_keys(person: Person, row: Row | None, wanted: Wanted, observed: Observed) -> bool:
+    """Return whether a person has an order or a past date, which must not wait until deliveries are possible."""
+    has_left = row is not None and identities.has_left(row, observed.now.date())
+    return has_left or person.normalized_id in wanted.orders
 
 
 def _apply_row(person: Person, row: Row, wanted: Wanted, observed: Observed) -> Person:
@@ -188,7 +203,7 @@ def _apply_row(person: Person, row: Row, wanted: Wanted, observed: Observed) -> 
         name=row.name,
         addresses=row.addresses,
         station=observed.host if is_moving else person.station,
-        entries=tuple(wanted.entries),
+        entries=tuple(wanted.entries) if wanted.can_deliver else person.entries,
         former_addresses=tuple(address for address in earlier if address not in row.addresses),
         former_owners=row.former_owners,
         left=str(row.left) if has_left else "",

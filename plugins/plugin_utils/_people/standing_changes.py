@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unexpired_certificates
@@ -25,7 +25,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person im
     Person,
     Revocation,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.own_keys import SelectedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plans import PersonPlan
 
 
 def apply(run: PeopleRun) -> None:
@@ -33,10 +35,22 @@ def apply(run: PeopleRun) -> None:
     for planned in run.plan.people.values():
         if planned.before.left and not planned.after.left:
             _record_return(run, planned.after)
-    run.save(planned.after for planned in run.plan.people.values())
+        elif _has_longer_history(planned) and not run.host.check_mode:
+            departures.set_unfinished(run.host.vault, planned.after.id, True)
+
+    people = [planned.after for planned in run.plan.people.values()]
+    if any(person.revocations for person in people):
+        selected = SelectedKeys(run, people)
+        people = [selected.drop_foreign(person) for person in people]
+    run.save(people)
     for person in run.people.values():
         _ban_lost_keys(run, person)
     _record_departures(run)
+
+
+def _has_longer_history(planned: PersonPlan) -> bool:
+    """Return whether the row of a person who has already left names a further former owner."""
+    return bool(planned.before.left) and not set(planned.after.former_owners) <= set(planned.before.former_owners)
 
 
 def _build_departure(run: PeopleRun, person: Person, reason: str) -> Departure:
@@ -57,10 +71,10 @@ def _ban_lost_keys(run: PeopleRun, person: Person) -> None:
     if not stolen:
         return
     key_ids = sorted(stolen - standing.find_banned(run.host.vault, stolen))
-    if not key_ids:
+    reasons = [order.reason for order in person.orders if order.kind is Cause.LOST_DEVICE]
+    if not key_ids or not reasons:
         return
 
-    reasons = [order.reason for order in person.orders if order.kind is Cause.LOST_DEVICE]
     reason = f"{person.id} has lost a device: {reasons[-1]}"
     if not run.host.check_mode:
         run.host.log.write("compromise", "alarm", [(key_id, "banned") for key_id in key_ids], reason)
@@ -78,8 +92,10 @@ def _record_departures(run: PeopleRun) -> None:
     known = None
     for person in (run.people[leaver.normalized_id] for leaver in leavers):
         is_new = person.normalized_id not in run.observed.people.departed
-        has_noted_certificates = any(revocation.digest for revocation in person.revocations)
-        if not is_new and (person.normalized_id not in unfinished or has_noted_certificates):
+        is_selected = any(revocation.digest for revocation in person.revocations)
+        if _has_longer_history(run.plan.people[person.normalized_id]):
+            is_selected = False
+        if not is_new and (person.normalized_id not in unfinished or is_selected):
             continue
         run.changed = True
         if is_new:
@@ -104,9 +120,7 @@ def _record_departure(run: PeopleRun, person: Person, known: KnownKeys) -> None:
         if not is_removed_by_run:
             remedy = "Give it an item with state: absent, and run provision"
             run.warnings.append(f"{person.id} has left, but {copy.describe()} may still exist. {remedy}")
-    parts = (
-        certificate_reading.parse("".join(outcome.revoked.to_revoke).encode(), "") if outcome.revoked.to_revoke else ()
-    )
-    certificates = unexpired_certificates.parse_unexpired(part.der for part in parts)
+    texts = [*outcome.revoked.to_revoke, *outcome.revoked.to_confirm]
+    certificates = unexpired_certificates.parse_unexpired(map(revocation_outcomes.read_leaf, texts))
     revocations = [Revocation(certificate.key_id, CESSATION, certificate.digest) for certificate in certificates]
     run.save([person.with_revocations(revocations)])

@@ -52,10 +52,13 @@ def list_problems(renewals: Iterable[Renewal]) -> list[Problem]:
     return found
 
 
-def renew_for_people(run: Run, entries: Iterable[Mapping[str, Any]] | None, default_issuer: object) -> list[Problem]:
-    """Renew the CRLs that a station's people need, and return the problems. The entries must be valid."""
-    chosen = [entry.get("issuer") or default_issuer for entry in entries or [{}]]
-    issuers = {position: issuer for position, issuer in enumerate(chosen) if isinstance(issuer, Mapping)}
+def renew_for_people(run: Run, entries: Iterable[object] | None, default_issuer: object) -> list[Problem]:
+    """Renew the CRLs that a station's people need, and return the problems."""
+    issuers = {}
+    for position, entry in enumerate(entries or [{}]):
+        issuer = (entry.get("issuer") or default_issuer) if isinstance(entry, Mapping) else None
+        if isinstance(issuer, Mapping):
+            issuers[position] = issuer
     return renew_delivered(run, issuers, has_people=True, has_exports=False)
 
 

@@ -9,8 +9,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import OpenRevocations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_offers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import CESSATION
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import crls, revoke
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
@@ -76,13 +79,12 @@ class People(Routine[Inputs]):
         certification.obtain(csrs)
         return certification.list_causes()
 
-    def _revoke(self, by_reason: Mapping[str, Sequence[str]]) -> Sequence[Mapping[str, Any]]:
-        offers = []
-        for reason in ("keyCompromise", "cessationOfOperation"):
-            for position, issuer in self._list_issuers().items():
-                offers.append(
-                    (position, {"issuer": issuer, "certificates": by_reason.get(reason, []), "reason": reason})
-                )
+    def _revoke(self, pending: OpenRevocations) -> Sequence[Mapping[str, Any]]:
+        compromised = set(pending["compromised"])
+        offers: list[tuple[int, Mapping[str, Any]]] = []
+        for position, issuer in self._list_issuers().items():
+            own = revocation_offers.build(issuer, pending["to_revoke"], pending["to_confirm"], CESSATION, compromised)
+            offers += [(position, offer) for offer in own]
         return revoke.ask_issuers(self.run, offers, vault={})
 
     def _list_issuers(self) -> dict[int, object]:
@@ -90,6 +92,6 @@ class People(Routine[Inputs]):
         entries = self._options["keys"] or []
         issuers = {len(entries): self._options["issuer"]} if self._options["issuer"] else {}
         for position, entry in enumerate(entries):
-            if entry.get("issuer") and entry["issuer"] not in issuers.values():
+            if isinstance(entry, Mapping) and entry.get("issuer") and entry["issuer"] not in issuers.values():
                 issuers[position] = entry["issuer"]
         return issuers

@@ -19,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import former_issuers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Ticket
 
@@ -53,7 +54,7 @@ class Revoke(Routine[Inputs]):
 def ask_issuers(
     run: Run, offers: Sequence[tuple[int, Mapping[str, Any]]], vault: Mapping[str, object]
 ) -> Sequence[Mapping[str, Any]]:
-    """Ask each issuer in ``offers`` to revoke its certificates, and return the merged rows.
+    """Ask each issuer in ``offers`` to revoke its certificates, and then the other CAs. Return the merged rows.
 
     Args:
         offers: Each with the index, in the role's ``__keyops_items``, of an item that has its issuer.
@@ -86,7 +87,8 @@ def ask_issuers(
         attempt["result"] = ticket.answer.reply or ticket.answer.problem
     for row, task_ticket in task_tickets:
         _apply_answer(row, task_ticket.answer.problem)
-    return revocation_outcomes.merge(attempts)
+    rows = revocation_outcomes.merge(attempts)
+    return former_issuers.ask(run, [offer for _position, offer in offers], rows)
 
 
 def _revoke_at_engine(run: Run, offer: Mapping[str, Any]) -> TaskResult:

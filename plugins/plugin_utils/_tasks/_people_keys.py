@@ -10,6 +10,8 @@
 4. Deliver new keys, and the histories whose keys are recovered.
 5. Record the revocations that are done.
 
+An error in what only steps 3 and 4 need does not hold up the others (_people/obstacles.py).
+
 A file that an interrupted run has written may be outdated or already taken, so the steps are repeated after it.
 
 What needs an Ansible task is returned: CSRs for some CAs, recovery requests, and certificates to revoke. The role runs
@@ -35,6 +37,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     certificates_in_use,
     holders,
@@ -55,6 +58,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     key_entries,
     leftovers,
     orders,
+    own_keys,
     plans,
     revoking,
     staff_list,
@@ -63,9 +67,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     unfit_keys,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.archived_keys import ArchivedKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.obstacles import Obstacles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun, Settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row, StaffList
 
 _Task = ControllerTask[protocol.Options]
 _STATION_FIELDS = {
@@ -76,6 +81,7 @@ _STATION_FIELDS = {
     "waiting": list,
     "certificates": dict,
     "refusals": dict,
+    "delivered": dict,
 }
 _WORK_FIELDS = {"keys": dict, "digest": str, "is_released": bool}
 _MAX_NAMED_PEOPLE = 10
@@ -84,6 +90,8 @@ _MAX_NAMED_PEOPLE = 10
 def run(task: _Task) -> TaskResult:
     """Carry out as much as is possible without further tasks, and return the summary and what the role must do."""
     people_run = _prepare(task)  # 1
+    if task.params["previous"] is None:
+        _warn_of_repeated_orders(people_run)
     histories.read_results(people_run, task.params["history_results"] or ())
     result = _carry_out(people_run, task)
 
@@ -105,23 +113,42 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> TaskResult:
     unfit_keys.respond(people_run)
     everyone = {**people_run.observed.people.by_id, **people_run.people}
     certificates_in_use.DeliveredCas(task.vault, task.check_mode).include_people(everyone.values())
-    leftovers.remove(people_run)  # 3
-    address_book.update(people_run)
+
+    result: TaskResult = {}
+    obstacles = Obstacles()
+    with obstacles:
+        if people_run.observed.is_station_known:
+            leftovers.warn_of_forgotten_keys(people_run)
+            leftovers.remove(people_run)  # 3
+            address_book.update(people_run)
+        if people_run.wanted.can_deliver:
+            result = _deliver(people_run, task)  # 4
+    obstacles.report(people_run)
+
+    pending = revoking.update(people_run, params["revoked"], params["revoked_by_hand"])  # 5
+    if any(pending.values()) and not task.check_mode:
+        result["to_revoke"] = pending
+    return result
+
+
+def _deliver(people_run: PeopleRun, task: _Task) -> TaskResult:
+    """Run step 4, and return the CSRs and the recovery requests that it leaves to the role."""
+    params = task.params
+    recipient = people_run.settings.recipient
+    if recipient:
+        people_run.warnings += help_desk.warn_of_expiry(recipient, people_run.observed.now)
+        people_run.warnings += help_desk.warn_of_former_key(recipient, people_run.list_deliveries())
 
     result: TaskResult = {}
     if task.check_mode:
         requests = deliveries.predict(people_run)
     else:
-        csrs = deliveries.deliver_new_keys(people_run, params["issuer_problems"])  # 4
+        csrs = deliveries.deliver_new_keys(people_run, params["issuer_problems"])
         requests = deliveries.deliver_histories(people_run, csrs)
         if csrs.rows:
             result["to_certify"] = {"rows": csrs.rows, "keys": csrs.items, "entries": csrs.entries}
     if requests and params["history_results"] is None:
         result["to_recover"] = requests
-
-    to_revoke = revoking.update(people_run, params["revoked"], params["revoked_by_hand"])  # 5
-    if to_revoke and params["revoked"] is None and not task.check_mode:
-        result["to_revoke"] = to_revoke
     return result
 
 
@@ -130,13 +157,25 @@ def _prepare(task: _Task) -> PeopleRun:
     params = task.params
     names = _read_orders(params)
     before = due_dates.read_before(params["before"]) if params["before"] else None
-    staff = staff_list.read(params["people"])
-    settings, warnings = _read_settings(task)
+    obstacles = Obstacles()
+    staff = StaffList([], [], [])
+    with obstacles:
+        staff = staff_list.read(params["people"])
+    settings, warnings = _read_settings(task, obstacles)
     warnings += staff.warnings
 
     people = ledger_people.read(task.vault, [row.normalized_id for row in staff.rows])
-    station = _inspect_station(task, people)  # the first call also compares the vault with the station's receipts
-    _require_usable(task, settings)
+    if obstacles.errors and not people.by_id:
+        raise obstacles.errors[0]
+    inspected = None
+    with obstacles:
+        standing.require_in_service(task.vault, task.host)
+        inspected = _inspect_station(task, people)  # the first call also compares the vault with the station's receipts
+    station = inspected or _build_empty_station()
+    _require_current_vault(task)
+    with obstacles:
+        _require_safe_delivery(task, settings)
+
     now = times.now()
     wanted = Wanted(
         staff,
@@ -146,8 +185,9 @@ def _prepare(task: _Task) -> PeopleRun:
         params["reason"] or "",
         params["departures"],
         before,
+        can_deliver=not obstacles.errors,
     )
-    expected = location_notes.find_expected(task.vault, task.host)
+    expected = location_notes.find_expected(task.vault, task.host) if inspected else {}
     observed = Observed(
         now,
         task.host,
@@ -157,6 +197,8 @@ def _prepare(task: _Task) -> PeopleRun:
         _find_other_stations(task, people),
         expected,
         _find_origins(task, station, expected),
+        earlier_keys=_find_earlier_keys(task, wanted, people, warnings),
+        is_station_known=inspected is not None,
     )
     observed = _add_archived_keys(task, observed, wanted, settings, warnings)
     observed = unfit_keys.add_facts(task.describe_host(), settings, observed)
@@ -164,7 +206,9 @@ def _prepare(task: _Task) -> PeopleRun:
     progress = params["previous"] or protocol.Progress(events={}, problems={}, instructions=[])
     send = partial(task.send, key_owner=task.host)
     plan = plans.plan(wanted, observed)
-    return PeopleRun(task.describe_host(), send, settings, wanted, observed, plan, progress, warnings=warnings)
+    people_run = PeopleRun(task.describe_host(), send, settings, wanted, observed, plan, progress, warnings=warnings)
+    obstacles.report(people_run)
+    return people_run
 
 
 def _read_orders(params: protocol.Options) -> dict[Cause, list[str]]:
@@ -181,27 +225,34 @@ def _read_orders(params: protocol.Options) -> dict[Cause, list[str]]:
     return names
 
 
-def _read_settings(task: _Task) -> tuple[Settings, list[str]]:
+def _read_settings(task: _Task, obstacles: Obstacles) -> tuple[Settings, list[str]]:
+    """Return the settings, which are incomplete if there is an obstacle, and warnings."""
     params = task.params
-    entries, warnings = key_entries.read(params["keys"], params["issuer"], task.policy)
+    entries: list[key_entries.KeyEntry] = []
+    warnings: list[str] = []
+    recipient = None
+    with obstacles:
+        entries, warnings = key_entries.read(params["keys"], params["issuer"], task.policy)
+        recipient = help_desk.read_recipient(params["passwords_to"], params["plaintext_pages"])
     archive_settings = ArchiveSettings(
         recovery_groups=params["recovery_groups"],
         minimum_threshold=params["minimum_threshold"],
         key_owner=task.host,
         on_refusal="fail",
     )
-    recipient = help_desk.read_recipient(params["passwords_to"], params["plaintext_pages"])
     return Settings({entry.name: entry for entry in entries}, params["issuer"], archive_settings, recipient), warnings
 
 
-def _require_usable(task: _Task, settings: Settings) -> None:
-    """Raise an error if the vault may lack deliveries, or if no key could be archived or handed over safely."""
+def _require_current_vault(task: _Task) -> None:
+    """Raise an error if the vault may lack deliveries, or cannot record changes."""
     event_log.require_not_migrated(task.vault)
     known_heads.require_current(task.vault, refused="changed")
-    standing.require_in_service(task.vault, task.host)
     if not task.check_mode:
         task.vault.require_writable()
 
+
+def _require_safe_delivery(task: _Task, settings: Settings) -> None:
+    """Raise an error if no key could be archived or handed over safely."""
     if any(entry.usage not in SIGNING for entry in settings.entries.values()):
         if not settings.archiving["recovery_groups"]:
             remedy = offer("set keyops_recovery_groups", "correct")
@@ -230,7 +281,42 @@ def _inspect_station(task: _Task, people: People) -> protocol.Station:
             canonical.check_fields(work, _WORK_FIELDS, "a working directory")
             for key_id in filter(None, work["keys"].values()):
                 canonical.check_digest(str(key_id))
+        canonical.check_fields(station["delivered"], dict.fromkeys(station["delivered"], str), "the delivered keys")
+        for key_id in station["delivered"]:
+            canonical.check_digest(key_id)
     return station
+
+
+def _build_empty_station() -> protocol.Station:
+    now = times.format_time(times.now())
+    return protocol.Station(
+        time=now, directory="", work_directory="", work={}, waiting=[], certificates={}, refusals={}, delivered={}
+    )
+
+
+def _find_earlier_keys(task: _Task, wanted: Wanted, people: People, warnings: list[str]) -> dict[str, set[str]]:
+    """Return, for each person whose lost device is newly reported, their keys from outside their files."""
+    rows = {row.normalized_id: row for row in wanted.staff.rows}
+    known = None
+    earlier = {}
+    for person_id, kind in wanted.orders.items():
+        person = people.by_id.get(person_id)
+        if kind is not Cause.LOST_DEVICE or (person and orders.find_repeated(person, kind, wanted.reason, times.now())):
+            continue
+        known = known or KnownKeys(task.vault, task.describe_host().all_names)
+        source = rows.get(person_id) or people.by_id[person_id]
+        earlier[person_id], spared = own_keys.select_earlier(known, source.id, source.former_owners)
+        warnings += spared
+    return earlier
+
+
+def _warn_of_repeated_orders(people_run: PeopleRun) -> None:
+    for person_id, kind in people_run.wanted.orders.items():
+        person = people_run.observed.people.by_id.get(person_id)
+        warning = person and orders.explain_repetition(person, kind, people_run.wanted.reason, people_run.observed.now)
+        if warning:
+            people_run.warnings.append(warning)
+            people_run.progress["instructions"].append(warning)
 
 
 def _find_origins(

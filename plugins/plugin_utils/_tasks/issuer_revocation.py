@@ -9,10 +9,13 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import issuer_revocation as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_certificates import read_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
+from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_certificates import (
+    build_row,
+    read_certificates,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
@@ -38,20 +41,21 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     context = IssuerContext(task.vault, task.playbook_dir, task.call, check_mode=task.check_mode)
     result = issuer.revoke(certificates, task.params["reason"], context)
-    revoked = [] if task.check_mode else reported_revocations.list_digests(result.get("results", ()))
-    return add_warnings(result, [*context.warnings, *_record(task, revoked)])
+    rows = [] if task.check_mode else result.get("results", [])
+    return add_warnings(result, [*context.warnings, *_record(task, rows)])
 
 
 def record_revoked(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Note in the vault that the user's tasks have revoked the certificates."""
-    digests = [canonical.hash_bytes(revocation_outcomes.read_leaf(text)) for text in task.params["certificates"]]
-    return add_warnings({"changed": True}, _record(task, digests))
+    rows = [build_row(revocation_outcomes.read_leaf(text), "revoked") for text in task.params["certificates"]]
+    return add_warnings({"changed": True}, _record(task, rows))
 
 
-def _record(task: ControllerTask[protocol.Options], digests: Collection[str]) -> list[str]:
-    """Note the revocation of those of the task's certificates that have these digests, and return warnings."""
+def _record(task: ControllerTask[protocol.Options], rows: Collection[RevocationRow]) -> list[str]:
+    """Note the revocations in the issuer's answer, and return warnings."""
+    digests = reported_revocations.list_digests(rows)
     if not digests:
         return []
-    warnings = reported_revocations.record(task.vault, digests)
+    warnings = reported_revocations.record_answer(task.vault, rows)
     certificates = read_certificates(task.params["certificates"])
     return warnings + ca_notes.record_reported(task.vault, certificates, digests, task.params["reason"])

@@ -30,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     ca_lineages,
     revocation_notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes, known_cas
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes, known_cas, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import ca_reports, delivered_crls
@@ -63,8 +63,9 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     if not task.check_mode:
         warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
         requested = {canonical.hash_bytes(certificate) for certificate in certificates}
-        revoked = requested.intersection(reported_revocations.list_digests(reply.results))
-        warnings += reported_revocations.record(task.vault, revoked)
+        answered = [row for row in reply.results if row["digest"] in requested]
+        warnings += reported_revocations.record_answer(task.vault, answered)
+        revoked = reported_revocations.list_digests(answered)
         warnings += ca_notes.record_reported(task.vault, certificates, revoked, task.params["reason"])
 
     for row in reply.results:
@@ -175,6 +176,16 @@ def renew_if_needed(
 def _read_copy(task: ControllerTask[protocol.Options]) -> CaCopy:
     reply = task.call(protocol.COPY, None, offline=True)  # the copy of an online CA would have only its dates
     return absent_cas.parse_copy(task.host, task.params, reply.raw.get("ca_copy"))
+
+
+def revoke_at_declared_ca(play: PlayAccess, ca: InventoryCa, task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Revoke at any CA of the inventory. No issuer may name its records, so a missing CRL is not started anew."""
+    if task.vault and ca.host:
+        standing.require_in_service(task.vault, ca.host)
+    copy = _read_copy(task)
+    if not copy.next_update:
+        ca_reports.require_first_crl(copy, task.vault)
+    return run(replace(task, send=partial(task.send, **_read_secrets(play, ca))))
 
 
 def _read_secrets(play: PlayAccess, ca: InventoryCa) -> dict[str, Any]:

@@ -101,7 +101,7 @@ def _ask(visit: Visit, result: TaskResult) -> CaReport:
         return report
     try:
         if not copy.next_update:
-            _require_first_crl(copy, visit.vault)
+            require_first_crl(copy, visit.vault)
         renewed = visit.renew()
     except KeyopsError as error:
         if copy.next_update:
@@ -122,7 +122,7 @@ def _ask(visit: Visit, result: TaskResult) -> CaReport:
     return report
 
 
-def _require_first_crl(copy: CaCopy, vault: Vault | None) -> None:
+def require_first_crl(copy: CaCopy, vault: Vault | None) -> None:
     """Raise StateError if a CA without a CRL has had one, since an empty CRL would undo its revocations."""
     if vault and known_cas.has_had_crl(vault, copy.id):
         raise StateError(

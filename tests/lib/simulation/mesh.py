@@ -23,8 +23,6 @@ MEMBER_SERVICE = "nginx"
 _ROOT_DAYS = 1100
 _INTERMEDIATE_DAYS = 500
 _MEMBER_DAYS = 90
-#: The start of the remedy for a certificate whose CA is no longer an issuer.
-FORMER_ISSUER = "If a former issuer can revoke"
 
 
 @dataclass(frozen=True)

@@ -42,7 +42,7 @@ _CUMULATIVE = {
 #: The same for the series in which the last note applies.
 _LATEST = {
     "keyops-key-owner/1": (HOLDERS, "key_owner"),
-    "keyops-person/1": (HOLDERS, "person"),
+    "keyops-person/2": (HOLDERS, "person"),
     "keyops-host-state/1": (STANDING, "state"),
     "keyops-owner-state/1": (STANDING, "state"),
     "keyops-agent-state/1": (STANDING, "state"),

@@ -57,11 +57,10 @@ def test_the_certificates_of_a_renamed_intermediate_are_due_and_stay_valid(fleet
     assert not fleet.run("rotate").changed
 
 
-def test_a_former_issuer_revokes_once_it_is_named_again(tmp_path):
+def test_a_former_issuer_revokes_while_its_item_is_declared(tmp_path):
     fleet = Fleet(tmp_path, "ca1")
     second = fleet.declare("ca1", "issuing2", "ca", build_issuer(fleet.root, "ca1", days=900))
     fleet.run("provision")
-    former_issuer = fleet.member["issuer"]
     fleet.member["issuer"] = build_issuer(second, "ca1")
     theft = {
         "keyops_compromised_certificate": fleet.first,
@@ -70,11 +69,6 @@ def test_a_former_issuer_revokes_once_it_is_named_again(tmp_path):
         "keyops_audit_crypttab": "",
         "keyops_compromise_report": str(tmp_path / "report.txt"),
     }
-    with pytest.raises(AssertionError, match="name it as an issuer again"):
-        fleet.run("compromise", **theft)
-    assert fleet.accepts(fleet.first)
-
-    fleet.member["issuer"] = former_issuer
     fleet.run("compromise", **theft)
     assert not fleet.accepts(fleet.first)
     assert fleet.accepts(fleet.member["certificate"])

@@ -79,6 +79,16 @@ def find_changes(
     return {current[key_id]: known_owner for key_id, known_owner in changes.items()}
 
 
+def read_owners(vault: Vault, host: str, key_ids: Iterable[str]) -> dict[str, str]:
+    """Return the owner that a host has last named for each of these keys, if any."""
+    owners = {}
+    for key_id, content in numbered.read_last(vault, partial(_build_path, host), key_ids).items():
+        note = notes.load(content, _FORMAT, _MEMBERS)
+        if note:
+            owners[key_id] = note["key_owner"]
+    return owners
+
+
 def read_all(vault: Vault) -> Iterable[Ownership]:
     """Yield all notes. Those of a key on one host come oldest first."""
     for note in notes.read(vault, paging.walk_paths(vault, paths.KEY_OWNERS), _FORMAT, _MEMBERS):

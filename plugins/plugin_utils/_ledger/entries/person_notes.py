@@ -21,11 +21,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Revocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
-_FORMAT = "keyops-person/1"
+_FORMAT = "keyops-person/2"
+_FORMAT_V1 = "keyops-person/1"
+#: The members that version 1 lacks, which get their defaults; and those that only it has, which are ignored.
+_ADDED_MEMBERS: Mapping[type, set[str]] = {Delivery: {"page_key_id"}}
+_REMOVED_MEMBERS: Mapping[type, set[str]] = {Revocation: {"waits"}}
 _FIELDS = {"created": str, "person": dict}
 _NUMBER_DIGITS = 12
 _PAGE_SIZE = 500
@@ -84,8 +88,10 @@ def add(vault: Vault, people: Sequence[Person]) -> list[Person]:
 def parse(content: bytes) -> Person | None:
     """Return the state in a note, or None if the note is damaged."""
     try:
-        note = canonical.load_object(content, _FORMAT, _FIELDS)
-        person: Person = _decode(Person, note["person"])
+        members = canonical.loads(content)
+        is_v1 = isinstance(members, dict) and members.get("format") == _FORMAT_V1
+        note = canonical.load_object(content, _FORMAT_V1 if is_v1 else _FORMAT, _FIELDS)
+        person: Person = _decode(Person, note["person"], is_v1)
     except FormatError:
         return None
     return person
@@ -107,7 +113,7 @@ def _encode(value: object) -> object:
     return value
 
 
-def _decode(kind: Any, value: object) -> Any:
+def _decode(kind: Any, value: object, is_v1: bool) -> Any:
     """Return the value of a type of person.py for its JSON form, or raise FormatError."""
     if kind in (str, int, bool):
         is_boolean_for_number = kind is int and isinstance(value, bool)
@@ -118,7 +124,7 @@ def _decode(kind: Any, value: object) -> Any:
     if typing.get_origin(kind) is tuple:
         if not isinstance(value, list):
             raise FormatError(f"{_FORMAT}: a member is not a list")
-        return tuple(_decode(typing.get_args(kind)[0], item) for item in value)
+        return tuple(_decode(typing.get_args(kind)[0], item, is_v1) for item in value)
 
     if issubclass(kind, enum.Enum):
         if value not in [member.value for member in kind]:
@@ -126,9 +132,13 @@ def _decode(kind: Any, value: object) -> Any:
         return kind(value)
 
     members = _list_members(kind)
-    if not isinstance(value, dict) or value.keys() != members.keys():
+    names = set(members)
+    if is_v1:
+        names.difference_update(_ADDED_MEMBERS.get(kind, ()))
+        names.update(_REMOVED_MEMBERS.get(kind, ()))
+    if not isinstance(value, dict) or value.keys() != names:
         raise FormatError(f"{_FORMAT}: an object has other members")
-    return kind(**{name: _decode(member_kind, value[name]) for name, member_kind in members.items()})
+    return kind(**{name: _decode(members[name], value[name], is_v1) for name in names & members.keys()})
 
 
 @functools.cache

@@ -5,6 +5,9 @@
 """Note each revocation that an issuer reports, so that the status, the audit and rotations know of it.
 
 An incident also notes its revocations once it has logged them (key_notes.py). Only those notes bind a CA.
+
+A CA may record a revocation, and withhold its CRL. The certificate must no longer be used, but clients still accept it.
+It is therefore noted as revoked, and also listed as *withheld* until its revocation is confirmed.
 """
 
 from __future__ import annotations
@@ -12,13 +15,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
 
 _FORMAT = "keyops-reported-revocation/1"
+_WITHHELD = "withheld"
 
 
 def find(vault: Vault, digests: Iterable[str]) -> set[str]:
@@ -39,8 +44,43 @@ def record(vault: Vault | None, digests: Collection[str]) -> list[str]:
         if new:
             vault.create({paths.reported_revocation(digest): notes.dump(_FORMAT) for digest in new})
     except VaultError as error:
-        return [f"the status and the audit may not show that {len(digests)} certificate(s) are revoked: {error}"]
+        return [_explain_failure(digests, error)]
     return []
+
+
+def record_answer(vault: Vault | None, rows: Collection[RevocationRow]) -> list[str]:
+    """Note an issuer's answer, with the revocations that it withholds or has now published. Return warnings."""
+    digests = list_digests(rows)
+    if not digests or vault is None or isinstance(vault, EmptyVault):
+        return []
+    confirmed = {row["digest"] for row in rows if row["state"] == "revoked"}
+    try:
+        # This comes first, so that a kill never leaves a withheld revocation noted as done.
+        update_withheld(vault, withheld=set(digests) - confirmed, confirmed=confirmed)
+    except VaultError as error:
+        return [_explain_failure(digests, error)]
+    return record(vault, digests)
+
+
+def update_withheld(vault: Vault, withheld: Collection[str], confirmed: Collection[str]) -> None:
+    """Add certificate digests to the list of withheld revocations, and remove the confirmed ones."""
+
+    def revise(table: journal.Table) -> journal.Entries:
+        entries = {digest: entry for digest, entry in table.entries.items() if digest not in confirmed}
+        for digest in withheld:
+            entries.setdefault(digest, {"added": times.format_time(times.now())})
+        return entries
+
+    journal.update(vault, paths.withheld_revocations, _WITHHELD, revise)
+
+
+def read_withheld(vault: Vault) -> set[str]:
+    """Return the digests of the certificates whose revocation was on no CRL when their CA last answered."""
+    return set(journal.read(vault, paths.withheld_revocations, [_WITHHELD])[_WITHHELD].entries)
+
+
+def _explain_failure(digests: Collection[str], error: VaultError) -> str:
+    return f"the status and the audit may not show that {len(digests)} certificate(s) are revoked: {error}"
 
 
 def list_digests(rows: Iterable[RevocationRow]) -> list[str]:

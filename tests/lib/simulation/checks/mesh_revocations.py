@@ -22,7 +22,7 @@ from simulation.checks.mesh_views import (
 from simulation.checks.transition import Transition, require
 from simulation.hosts import Host
 from simulation.ledger import Copy, Key, State
-from simulation.mesh import FORMER_ISSUER, MEMBER_KEY
+from simulation.mesh import MEMBER_KEY
 
 _TIERS = ("member", "intermediate", "root")
 
@@ -54,9 +54,6 @@ def check_theft_reaches_members(step: Transition) -> Iterator[str]:
             if _awaits_replacement(step, key):
                 require(not step.outcome.succeeded, "mesh: theft ignored in silence", key.name)
                 continue
-            if tier == "member" and not _is_named_as_issuer(step, issuer) and FORMER_ISSUER in step.outcome.message:
-                yield "mesh: a compromise fails until the former issuer is named again"
-                continue
             for server in members:
                 if has_mismatched_certificate(step, server):
                     is_named = f"{server.items[MEMBER_KEY]['key']}: its services cannot load" in step.outcome.screen
@@ -65,12 +62,6 @@ def check_theft_reaches_members(step: Transition) -> Iterator[str]:
                 error = find_error(step, step.after, server, chain)
                 require(error, "mesh: theft ignored", f"{server.name} accepts the stolen {tier} key {key.name}")
                 yield f"mesh: a compromise that {'succeeds' if step.outcome.succeeded else 'fails'} reaches a member"
-
-
-def _is_named_as_issuer(step: Transition, key: Key) -> bool:
-    """Return whether a key, current or former, is that of the members' issuer. Only issuers are asked to revoke."""
-    item = step.world.mesh.intermediate.item
-    return any(copy.key is key and locations.belongs_to(copy.path, item) for copy in step.before.copies)
 
 
 def _awaits_replacement(step: Transition, key: Key) -> bool:

@@ -115,7 +115,9 @@ def check_revocations_have_a_cause(step: Transition) -> Iterator[str]:
         if not any(departures.was_revoked_by_run(step, serial) for serial in key.certificates):
             continue
         is_for_host = any(key_id == key.key_id for _directory, key_id in step.ledger.told.users)
-        require(not is_for_host, "people: revoked", f"{key.name} belongs to a host")
+        require(
+            not is_for_host or _is_of_former_owner(step, key.key_id), "people: revoked", f"{key.name} belongs to a host"
+        )
         if key.key_id not in taken:
             continue
         employee = step.world.staff.employees[taken[key.key_id].person_id]
@@ -123,6 +125,16 @@ def check_revocations_have_a_cause(step: Transition) -> Iterator[str]:
         is_banned = step.before.vault.has(f"freezes/ban/{key.key_id}")
         require(is_ordered or is_banned or employee.may_have_left, "people: revoked", f"{key.name} of {employee.id}")
         yield "people: a revocation has a cause"
+
+
+def _is_of_former_owner(step: Transition, key_id: str) -> bool:
+    """Return whether a key is archived for a former owner of a person who has left, or has lost a device."""
+    owners = {record["key_owner"] for record in step.before.vault.records.get(key_id, ())}
+    for employee in step.world.staff.employees.values():
+        has_cause = employee.may_have_left or any(order.kind == LOST_DEVICE for order in employee.orders)
+        if has_cause and owners.intersection(employee.former_owners):
+            return True
+    return False
 
 
 def check_address_book(step: Transition) -> Iterator[str]:

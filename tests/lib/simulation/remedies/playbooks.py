@@ -12,7 +12,6 @@ from dataclasses import replace
 from cryptography import x509
 
 from simulation.hosts import Host
-from simulation.mesh import FORMER_ISSUER, DeclaredCa
 from simulation.player.runs import Run
 from simulation.remedies import hosts, incidents, people
 from simulation.remedies.registry import action, follow, run_and_follow
@@ -160,8 +159,6 @@ def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Give up a procedure for a host, a freeze or a key that no longer exists. A typing error lasts for one run."""
     if remedy["text"].startswith(_SET_SUBJECT):
         _keep_root_subject(simulation, remedy["text"].removeprefix(_SET_SUBJECT))
-    if remedy["text"].startswith(FORMER_ISSUER) and simulation.world.mesh:
-        _repeat_with_former_issuers(simulation, failed)
     name = failed.variables.get("keyops_host") or failed.variables.get("keyops_compromised_host")
     is_host_gone = name and not all(map(simulation.world.find_host, name.split(",")))
     key_id = failed.variables.get("keyops_unfreeze")
@@ -169,16 +166,6 @@ def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
     is_key_gone = "leave it out" in remedy["text"] and incidents.has_left_no_trace(simulation, failed)
     if is_host_gone or is_freeze_gone or is_key_gone:
         simulation.unfinished = {subject: run for subject, run in simulation.unfinished.items() if run != failed}
-
-
-def _repeat_with_former_issuers(simulation: Simulation, failed: Run) -> None:
-    """Repeat a run once with each other declared intermediate as the members' issuer."""
-    mesh = simulation.world.mesh
-    current = mesh.intermediate
-    for name in sorted(current.host.items.keys() - {current.name}):
-        mesh.switch_to(mesh.root, DeclaredCa(current.host, name))
-        simulation.run(failed)
-    mesh.switch_to(mesh.root, current)
 
 
 def _keep_root_subject(simulation: Simulation, subject: str) -> None:

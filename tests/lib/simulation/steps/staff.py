@@ -160,6 +160,19 @@ def leave_staff(simulation: Simulation, choices: Choices) -> None:
     pass_night(simulation, manner)
 
 
+@step("staff", weight=1)
+def leave_while_station_is_down(simulation: Simulation, choices: Choices) -> None:
+    """Enter a past last day on a night when the station does not answer, and run again once it does."""
+    working = list_working(simulation)
+    employee = choose_employee(choices, working if len(working) > 1 else [])
+    station = get_staff(simulation).station
+    employee.left = simulation.world.clock.now().date() - datetime.timedelta(days=1)
+    station.is_reachable = False
+    pass_night(simulation, Manner())
+    station.is_reachable = True
+    pass_night(simulation, Manner())
+
+
 @step("staff", weight=3)
 def return_to_staff(simulation: Simulation, choices: Choices) -> None:
     """Clear a person's last day."""

@@ -56,7 +56,7 @@ def test_only_the_certificates_are_public(station):
     station.deliver(station.prepare("a"))
     station.change(publish={"a.pem": station.ca})
     modes = {name: get_mode(station.directory / name) for name in os.listdir(station.directory)}
-    assert modes == {"work": 0o700, "files": 0o700, "pages": 0o700, "certificates": 0o755}
+    assert modes == {"work": 0o700, "delivered": 0o700, "files": 0o700, "pages": 0o700, "certificates": 0o755}
     assert get_mode(station.file("a")) == get_mode(station.page("a")) == 0o600
     assert get_mode(station.directory / "certificates" / "a.pem") == 0o644
 

@@ -13,7 +13,7 @@ from dataclasses import replace
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.delivered_keys import DeliveredFacts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_notes
@@ -467,3 +467,29 @@ def test_an_expiring_ca_delays_neither_an_order_nor_a_ban_nor_an_expired_key():
     assert list_new_entries(company.plan()) == [("sign",)]
     company.now += datetime.timedelta(days=20)
     assert list_new_entries(company.plan()) == [("mail", "sign")]
+
+
+def test_note_of_version_1_is_read_with_exactly_its_own_members(company, vault):
+    company.run({"007": Cause.RESEND})
+    (anna,) = person_notes.add(vault, [company.people.by_id["007"]])
+    (content,) = vault.read([paths.person(notes.hash_host("007"), 1)]).values()
+    note = {**canonical.loads(content), "format": "keyops-person/1"}
+    assert person_notes.parse(canonical.dumps(note)) is None
+
+    for delivery in note["person"]["deliveries"]:
+        del delivery["page_key_id"]
+    note["person"]["revocations"][0]["waits"] = True
+    assert person_notes.parse(canonical.dumps(note)) == anna
+
+
+def test_lost_device_also_ends_keys_from_before_the_list(company):
+    company.observed["earlier_keys"] = {"007": {"e" * 64}}
+    assert ("e" * 64, KEY_COMPROMISE) in list_revocations(company.plan({"007": Cause.LOST_DEVICE}))
+
+
+@pytest.mark.parametrize(("days", "is_named"), [(6, False), (8, True)])
+def test_old_unfinished_order_is_named_when_its_reason_recurs(company, days, is_named):
+    company.run({"007": Cause.LOST_DEVICE})
+    later = company.now + datetime.timedelta(days=days)
+    warning = orders.explain_repetition(company.people.by_id["007"], Cause.LOST_DEVICE, "ticket 1", later)
+    assert ("of 2030-01-01" in warning) == is_named

@@ -1,0 +1,213 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""What ``people`` revokes, when that is done, and what must not hold it up."""
+
+import contextlib
+import datetime
+import shutil
+from dataclasses import replace
+
+import pytest
+from simulation import pki
+from simulation.player.runs import Run
+from simulation.steps import backups
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    KEY_COMPROMISE,
+    Cause,
+    Order,
+    Revocation,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+
+pytestmark = pytest.mark.system
+
+PAST = datetime.date(2020, 1, 31)
+
+
+def list_revoked(site, person):
+    return [site.is_revoked(key) for key in site.list_keys(site.list_parcels(person)[0])]
+
+
+def replace_help_desk(site, days):
+    """Return the variable for a new key of the help desk."""
+    certificate = site.simulation.world.authority.self_sign("desk", pki.generate_key(), "key_agreement", days=days)
+    return {"keyops_people_passwords_to": certificate.decode()}
+
+
+def provision_for(site, owner, *names):
+    """Give an owner keys on a new host, and return them."""
+    host = site.simulation.world.add_host(*names)
+    for item in host.items.values():
+        item["key_owner"] = owner
+    assert site.simulation.run(Run("provision", limit=host.name)).succeeded
+    return [site.simulation.state.find_key(host.items[name]["key"]) for name in names]
+
+
+def run(site, playbook, **variables):
+    return site.simulation.run(Run(playbook, variables))
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("event", ["lost_device", "departure", "owner named after the departure"])
+def test_former_owners_keys_end_too_but_no_servers(staff_site, event):
+    mail, www = provision_for(staff_site, "former", "alice", "www")
+    person = staff_site.supply()
+    if event != "lost_device":
+        person.left = PAST
+    if event == "owner named after the departure":
+        assert staff_site.run().succeeded
+    person.former_owners = ["former"]
+    variables = staff_site.order(person, event) if event == "lost_device" else {}
+
+    outcome = run(staff_site, "people", **variables)
+
+    assert outcome.succeeded, outcome.message
+    assert staff_site.is_revoked(mail)
+    assert not staff_site.is_revoked(www)
+    assert "not revoked, because" in outcome.screen.lower()
+
+
+def test_a_forged_note_ends_no_key_of_a_server_or_a_colleague(staff_site):
+    (www,) = provision_for(staff_site, "e001", "www")
+    person = staff_site.supply()
+    colleague = staff_site.supply()
+    victims = [www, *staff_site.list_keys(*staff_site.list_parcels(colleague))]
+    with contextlib.closing(open_vault({"path": str(staff_site.simulation.world.vault_path)}, False)) as vault:
+        noted = person_notes.read_all(vault)[0][person.id]
+        noted = noted.with_revocations(Revocation(key.key_id, KEY_COMPROMISE) for key in victims)
+        orders = (Order(Cause.LOST_DEVICE, "forged", noted.deliveries[0].created),)
+        person_notes.add(vault, [replace(noted, orders=orders, former_owners=(colleague.id,))])
+    person.is_listed = False
+
+    outcome = staff_site.run()
+
+    assert all(key.key_id in outcome.screen for key in victims)
+    assert not staff_site.simulation.state.revoked
+    assert not staff_site.simulation.state.vault.has("freezes/ban/")
+
+
+@pytest.mark.full(except_first=2)
+@pytest.mark.parametrize(
+    ("event", "obstacle"),
+    [
+        ("departure", "help desk"),
+        ("lost_device", "station"),
+        ("lost_device", "list"),
+        ("departure", "station"),
+        ("departure", "agents"),
+        ("departure", "entries"),
+        ("resend", "help desk"),
+    ],
+)
+def test_what_only_a_delivery_needs_holds_up_no_revocation(staff_site, event, obstacle):
+    person = staff_site.supply()
+    assert staff_site.run().succeeded
+    variables = {
+        "help desk": replace_help_desk(staff_site, days=1),
+        "station": {},
+        "list": {"keyops_people": "missing.csv"},
+        "agents": {"keyops_recovery_groups": []},
+        "entries": {"keyops_people_keys": ["smime"]},
+    }[obstacle]
+    staff_site.clock.advance(days=2)
+    staff_site.staff.station.is_reachable = obstacle != "station"
+    if event == "departure":
+        person.left = PAST
+    else:
+        variables.update(staff_site.order(person, event))
+
+    assert not run(staff_site, "people", **variables).succeeded
+    assert list_revoked(staff_site, person) == [event != "resend", True]
+
+    staff_site.staff.station.is_reachable = True
+    assert staff_site.run().succeeded
+    assert len(staff_site.take(person)) == (event != "departure")
+
+
+def test_an_obstacle_changes_nothing_if_there_is_nothing_to_revoke(staff_site):
+    staff_site.supply()
+    staff_site.staff.hire()
+    before = dict(staff_site.simulation.state.vault.objects)
+
+    assert not run(staff_site, "people", keyops_recovery_groups=[]).succeeded
+
+    assert staff_site.simulation.state.vault.objects == before
+
+
+def test_the_help_desks_expiry_and_the_pages_for_its_former_key_are_named(staff_site):
+    staff_site.staff.hire()
+    assert "help desk's" not in staff_site.run().screen
+
+    screen = staff_site.run(**replace_help_desk(staff_site, days=20)).screen
+
+    assert "certificate expires on" in screen
+    assert f"former key decrypts {staff_site.staff.list_waiting('pages')[0]}" in screen
+
+
+def test_a_finished_order_says_so_when_it_is_repeated(staff_site):
+    order = staff_site.order(staff_site.supply(), "resend")
+    assert "already finished" not in staff_site.run(**order).screen
+    day = staff_site.clock.now().date()
+    staff_site.clock.advance(days=20)
+
+    outcome = staff_site.run(**order)
+
+    assert outcome.succeeded
+    assert f"of {day} with the reason {order['keyops_reason']!r} has already finished" in outcome.screen
+
+
+@pytest.mark.parametrize("playbook", ["people", "compromise"])
+def test_a_withheld_revocation_stays_open_until_it_is_on_the_crl(staff_site, tmp_path, playbook):
+    first = staff_site.supply()
+    second = staff_site.supply()
+    records = staff_site.simulation.world.authority.directory / "ca-records"
+    backup = shutil.copytree(records, tmp_path / "backup")
+    first.left = PAST
+    assert staff_site.run().succeeded
+    complete = shutil.move(records, tmp_path / "complete")
+    shutil.move(backup, records)
+    variables = {}
+    if playbook == "people":
+        second.left = PAST
+    else:
+        variables = {"keyops_compromised_keys": list(staff_site.list_parcels(second)[0].keys), "keyops_reason": "theft"}
+
+    for _night in range(2):
+        assert "withholds its CRL" in run(staff_site, playbook, **variables).message
+    assert "Unfinished" in run(staff_site, "status").screen
+
+    shutil.copytree(complete, records, dirs_exist_ok=True)
+    assert run(staff_site, playbook, **variables).succeeded
+    assert list_revoked(staff_site, second) == [True, True]
+    assert "Unfinished" not in run(staff_site, "status").screen
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("has_kept_certificates", [True, False])
+def test_a_restore_names_the_people_whose_keys_the_vault_lacks(staff_site, has_kept_certificates):
+    simulation = staff_site.simulation
+    known = staff_site.supply()
+    backups.back_up(simulation, None)
+    forgotten = staff_site.supply()
+    assert staff_site.run().succeeded
+    kept = staff_site.staff.work_directory.with_name("delivered")
+    if not has_kept_certificates:  # as in release 1.4.0
+        shutil.rmtree(kept)
+    backups.restore_vault(simulation, simulation.notes["backups"][0])
+    assert simulation.run(Run("merge", {"keyops_accept_rollback": "disk failure"})).succeeded
+
+    screen = staff_site.run().screen
+
+    assert f"{forgotten.id}: the vault lacks keys" in screen
+    assert f"{known.id}: the vault lacks keys" not in screen
+    if has_kept_certificates:
+        for path in kept.iterdir():
+            if str(path) in screen:
+                theft = {"keyops_compromised_certificate": str(path), "keyops_reason": "restore"}
+                assert run(staff_site, "compromise", **theft).succeeded
+        assert list_revoked(staff_site, forgotten) == [True, True]
+        assert "the vault lacks keys" not in staff_site.run().screen
