@@ -27,5 +27,6 @@ class ActionModule(CallingAction):
 
     def work(self, play: PlayAccess, options: dict[str, Any]) -> TaskResult:
         board = Board(options["routine"], play.host)
-        running.perform(board, int(options["number"]), Supplies(play, options.get("issuer"), options))
+        number = int(options["number"])
+        running.perform(board, number, Supplies(play, options.get("issuer"), options, board.read_reply(number)))
         return play.add_changes({})

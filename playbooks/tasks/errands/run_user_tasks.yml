@@ -14,14 +14,6 @@
       vars:
         keyops_to_certify: "{{ __keyops_tasks.variables.keyops_to_certify }}"
         keyops_dns_challenge: "{{ __keyops_tasks.variables.keyops_dns_challenge }}"
-      when: __keyops_tasks.path != ''
-
-    - name: Complete the challenges, and fetch the certificates
-      keyops.lifecycle._run_errand:
-        routine: "{{ __keyops_routine }}"
-        number: "{{ __keyops_tasks.number }}"
-        issuer: "{{ __keyops_items[__keyops_tasks.position].issuer | default(keyops_issuer, true) }}"
-      when: __keyops_tasks.concludes
   rescue:
     - name: Record the failure
       ansible.builtin.import_tasks: record_errand_failure.yml

@@ -22,7 +22,8 @@
 - ``_included_path`` of a play shows that another playbook has imported it.
 - ``hostvars.raw_get`` returns a host's variables unevaluated, so that listing their names evaluates no value.
 - ``_task_fields``, ``_task`` and ``_result`` are how callbacks read a result before ansible-core 2.19.
-- ``Task.get_ds`` returns a task as it was written, and ``_parent`` leads to its play.
+- ``Task.get_ds`` returns a task as it was written, and ``_parent`` leads through its includes to its play.
+- ``_uuid`` of a play is the same in all its batches, and differs each time that its playbook is imported.
 - The task, its play, its connection and its variable manager have no documented interface; ``ModuleRunner`` wraps them.
 - ``find_vars_files`` of the loader applies Ansible's rules for the names of files in group_vars and host_vars.
 - ``split_host_pattern`` and the class of the lookup ``inventory_hostnames`` interpret host patterns.
@@ -200,6 +201,8 @@ class ModuleRunner(ActionBase):
             for defaults in self._task.module_defaults or ():
                 task.args.update(self._templar.template(defaults.get(entry, {})))
         task.args.update(options)
+        if "omit" in task_vars:  # before ansible-core 2.19
+            task.args = _remove_omitted(task.args, task_vars["omit"])
         action._host_process = self._host_process
         if configure:
             configure(action)
@@ -241,6 +244,15 @@ class ModuleRunner(ActionBase):
         return bool(self._task.ignore_errors) or self._task.failed_when == [False]
 
     @property
+    def _are_errors_fatal(self) -> bool:
+        """Whether the play ends for all hosts if this task fails or its host is unreachable."""
+        return bool(self._task.any_errors_fatal) and not self._task.ignore_errors
+
+    @property
+    def _has_failure_limit(self) -> bool:
+        return self._task.get_play().max_fail_percentage is not None
+
+    @property
     def _hides_result(self) -> bool:
         return bool(self._task.no_log or C.DEFAULT_NO_LOG)
 
@@ -270,15 +282,18 @@ class ModuleRunner(ActionBase):
         self._display.warning(text)
 
     def _show(self, line: str) -> None:
-        """Display a line to the user immediately, while the task continues."""
-        self._display.display(line)
+        """Display a line to the user immediately, while the task continues. It never becomes part of JSON output."""
+        if _is_output_json():
+            self._display.display(line, stderr=True)
+        else:
+            self._display.display(line)
 
     def _show_report(self, lines: Sequence[str]) -> None:
         """Display lines that the result also has, without the quotes and escapes that would spoil a command.
 
         Output that programs read as JSON gets only the result.
         """
-        if not self._hides_result and "json" not in C.DEFAULT_STDOUT_CALLBACK:
+        if not self._hides_result and not _is_output_json():
             self._show("\n".join(lines))
 
     @contextlib.contextmanager
@@ -333,6 +348,15 @@ class ModuleRunner(ActionBase):
             return False
         play = self._task.get_play()
         return play is not None and str(play.strategy).rpartition(".")[2] in ("linear", "debug")
+
+    def _identify_call_site(self) -> str:
+        """Return a text for the task's play and the includes that lead to the task. All hosts and batches share it."""
+        parts = [self._task.get_play()._uuid]
+        parent = self._task._parent
+        while parent is not None:
+            parts.append(parent.get_path())
+            parent = parent._parent
+        return " ".join(parts)
 
     def _is_in_only_playbook(self) -> bool:
         """Return whether the task's playbook is the whole run: no other imports it, or is named in the same command."""
@@ -479,6 +503,19 @@ def _list_action_groups(name: str, action: Any) -> list[str]:
         return []
     groups = ["all", "vault"] if "vault" in action.argument_spec else ["all"]
     return [f"group/keyops.lifecycle.{group}" for group in groups]
+
+
+def _remove_omitted(value: Any, placeholder: object) -> Any:
+    """Return a value without the members, at any depth, that have the placeholder of ``omit``."""
+    if isinstance(value, dict):
+        return {name: _remove_omitted(member, placeholder) for name, member in value.items() if member != placeholder}
+    if isinstance(value, list):
+        return [_remove_omitted(item, placeholder) for item in value]
+    return value
+
+
+def _is_output_json() -> bool:
+    return "json" in C.DEFAULT_STDOUT_CALLBACK
 
 
 def _add_importer(built: tuple[Any, ...]) -> tuple[Any, ...]:

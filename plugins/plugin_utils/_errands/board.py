@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_files, run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import errand, kinds
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import errand, kinds, order
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import (
     Answer,
     Errand,
@@ -38,11 +38,13 @@ class Pause:
 
     Attributes:
         is_final: The host has nothing else to do, and continues only if an answer is news to it.
+        owes_notification: The host has changed a key, and the user's notify tasks or handlers have yet to run.
     """
 
     errands: Sequence[Errand[Any]]
     stage: int
     is_final: bool = False
+    owes_notification: bool = False
 
 
 class _Posting(TypedDict):
@@ -50,6 +52,7 @@ class _Posting(TypedDict):
     errands: list[dict[str, Any]]
     stage: int
     is_final: bool
+    owes_notification: bool
     lockstep: bool
 
 
@@ -84,6 +87,7 @@ class Board:
             errands=[sent.dump() for sent in pause.errands],
             stage=pause.stage,
             is_final=pause.is_final,
+            owes_notification=pause.owes_notification,
             lockstep=lockstep,
         )
         run_files.write(self._name("posting"), posting)
@@ -99,7 +103,7 @@ class Board:
         if posting is None:
             return None
         errands = [errand.load(dumped) for dumped in posting["errands"]]
-        return Pause(errands, posting["stage"], posting["is_final"])
+        return Pause(errands, posting["stage"], posting["is_final"], posting["owes_notification"])
 
     def plan(self, batch: Iterable[str]) -> None:
         """Plan the round, unless another host has done so. All hosts of the batch must have finished posting."""
@@ -125,6 +129,11 @@ class Board:
     def is_answered(self, number: int) -> bool:
         """Return whether an assignment has been run, or an earlier round has the answer to it."""
         return _read_answer(self._get_assignment(number)["answer_names"][0]) is not None
+
+    def read_reply(self, number: int) -> Any:
+        """Return the reply that is recorded so far for the first errand of an assignment, or None."""
+        answer = _read_answer(self._get_assignment(number)["answer_names"][0])
+        return answer.reply if answer else None
 
     def read_assignment(self, number: int) -> list[Errand[Any]]:
         """Return the errands of one of this host's assignments."""
@@ -190,7 +199,10 @@ def _plan_round(boards: Sequence[Board]) -> None:
         posting = board._read_new_posting()
         if posting:
             postings[board] = posting
-    lowest_stage = min(posting["stage"] for posting in postings.values())
+    stages = {posting["stage"] for posting in postings.values()}
+    if any(posting["owes_notification"] for posting in postings.values()):
+        stages.discard(order.FAILURE)
+    lowest_stage = min(stages)
 
     plans = {}
     batches: dict[str, tuple[str, _Assignment]] = {}

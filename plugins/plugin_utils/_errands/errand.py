@@ -40,11 +40,13 @@ class Supplies:
     Attributes:
         issuer: The issuer of the item at the errand's ``position``.
         options: The options ``vault`` and ``policy``, if the task has them.
+        earlier_reply: What an earlier task of the same errand has replied, or None.
     """
 
     play: PlayAccess
     issuer: Any = dataclasses.field(repr=False)
     options: Mapping[str, Any] = dataclasses.field(repr=False)
+    earlier_reply: Any = None
 
     def select_vault(self) -> Mapping[str, Any]:
         """Return the option ``vault`` for a module: the task's own, or else the archiver's."""

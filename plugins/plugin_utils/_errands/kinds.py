@@ -11,9 +11,9 @@ process loads this file in every run.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -207,14 +207,19 @@ class FindCaCertificate(CaErrand[bool]):
         return [Answer(bool(result.get("stat", {}).get("exists")), problems.find(result))]
 
 
+def _describe_issuer_failure(message: str) -> str:
+    if message:
+        return f"a task of the issuer failed: {message}"
+    return "a task of the issuer failed; see its output above"
+
+
 @dataclass(frozen=True, kw_only=True)
 class _UserTasks(HostErrand[Any]):
     """Run a task file of the user.
 
     Attributes:
-        path: That file; empty if there is nothing for it to do.
+        path: That file.
         variables: Its documented variable, by name.
-        concludes: Whether ``perform`` must follow it, before another host runs the same file.
     """
 
     task_file: ClassVar[str] = "run_user_tasks.yml"
@@ -223,12 +228,9 @@ class _UserTasks(HostErrand[Any]):
 
     path: str
     variables: Mapping[str, Any]
-    concludes: bool = False
 
     def describe_failure(self, message: str) -> str:
-        if message:
-            return f"a task of the issuer failed: {message}"
-        return "a task of the issuer failed; see its output above"
+        return _describe_issuer_failure(message)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -236,22 +238,57 @@ class RunIssuerTasks(_UserTasks):
     """Run the user's tasks that leave one certificate in a file on the host."""
 
 
-@dataclass(frozen=True, kw_only=True)
-class PublishChallenges(_UserTasks):
-    """Publish DNS challenges, and complete their ACME orders. The reply has the rows of acme_certificates."""
+class DnsOrders(TypedDict):
+    """The ACME orders of one host at one server."""
 
-    concludes: bool = True
-    orders: Sequence[Mapping[str, Any]] = field(default_factory=list)
+    #: The rows of acme_order.
+    orders: list[Mapping[str, Any]]
+    #: The TXT records to publish, and later to withdraw.
+    records: list[Mapping[str, str]]
+    #: The rows of acme_certificates; empty unless it has run.
+    results: list[Mapping[str, Any]]
+
+
+@dataclass(frozen=True, kw_only=True)
+class OrderWithDns(HostErrand[DnsOrders]):
+    """Create ACME orders, have the user's tasks publish their challenges, and complete the orders.
+
+    Attributes:
+        path: The issuer's ``dns_tasks``.
+        orders: That option of acme_order.
+    """
+
+    task_file: ClassVar[str] = "order_with_dns.yml"
+    #: A host orders only after the previous one is validated, so that the server can reuse those authorizations.
+    is_exclusive: ClassVar[bool] = True
+    succeeds_silently: ClassVar[bool] = False
+
+    path: str
+    orders: Sequence[Mapping[str, Any]]
 
     @classmethod
-    def perform(cls, errands: Sequence[PublishChallenges], supplies: Supplies) -> Sequence[Answer[Any]]:
+    def perform(cls, errands: Sequence[OrderWithDns], supplies: Supplies) -> Sequence[Answer[DnsOrders]]:
+        """Create the orders in the errand's first task, and complete them in its second."""
         [errand] = errands
-        options = {"acme": supplies.issuer["acme"], "orders": errand.orders}
+        if supplies.earlier_reply is None:
+            return [errand._create_orders(supplies)]
+        reply: DnsOrders = supplies.earlier_reply
+        options = {"acme": supplies.issuer["acme"], "orders": reply["orders"]}
         result = supplies.play.run_module("acme_certificates", options)
-        return [Answer(result.get("results"), problems.find(result))]
+        reply["results"] = result.get("results") or []
+        return [Answer(reply, problems.find(result))]
 
     def describe_failure(self, message: str) -> str:
-        return f"the challenges were not published: {super().describe_failure(message)}"
+        return f"the challenges were not published: {_describe_issuer_failure(message)}"
+
+    def _create_orders(self, supplies: Supplies) -> Answer[DnsOrders]:
+        result = supplies.play.run_module("acme_order", {"acme": supplies.issuer["acme"], "orders": self.orders})
+        if not result.get("changed"):  # otherwise acme_certificates reports the orders that were refused
+            return Answer(problem=problems.read(result))
+        records: list[Mapping[str, str]] = []
+        for row in result["results"]:
+            records += [record for record in row["challenges"] if record not in records]
+        return Answer(DnsOrders(orders=result["results"], records=records, results=[]))
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -13,6 +13,8 @@ from __future__ import annotations
 #: More than any chain of CAs has.
 _MAX_LEVELS = 1000
 
+#: A host whose failure may end the play. It goes first, but not while another host owes a notification.
+FAILURE = -1
 FIRST = 0
 #: The second and third pass over the keys on shared HSMs (_rotation/shared_switches.py).
 JOIN_SHARED_KEYS = _MAX_LEVELS + 1

@@ -49,7 +49,7 @@ class Work(TypedDict):
     includes: list[Inclusion]
     at_hosts: list[CaVisit]
     at_controller: list[CaVisit]
-    #: The fields of each errand that runs on the host itself, and the ``number`` of its assignment.
+    #: The fields of each errand that runs on the host itself, the ``number`` of its assignment, and its ``reply``.
     own: list[dict[str, Any]]
     #: Whether the routine needs another step afterwards.
     continues: bool
@@ -66,7 +66,7 @@ def describe_work(routine: str, host: str, batch: Iterable[str]) -> Work:
             if errand.is_exclusive:
                 inclusion["host"] = host
             work["includes"].append(inclusion)
-            work["own"].append({**dataclasses.asdict(errand), "number": number})
+            work["own"].append({**dataclasses.asdict(errand), "number": number, "reply": board.read_reply(number)})
         elif isinstance(errand, CaErrand) and not board.is_answered(number):
             visit = CaVisit(
                 number=number, host=errand.host or "localhost", label=errand.label, position=errand.position
@@ -85,13 +85,13 @@ def perform(board: Board, number: int, supplies: Supplies) -> None:
     try:
         answers = type(errands[0]).perform(errands, supplies)
     except KeyopsError as error:
-        answers = [Answer(problem=problems.of_error(error))] * len(errands)
+        answers = [Answer(supplies.earlier_reply, problems.of_error(error))] * len(errands)
     except HostUnreachable as error:
-        answers = [Answer(problem=problems.of_error(HostError(str(error))))] * len(errands)
+        answers = [Answer(supplies.earlier_reply, problems.of_error(HostError(str(error))))] * len(errands)
     board.record_answers(number, answers)
     first = errands[0]
     if isinstance(first, CaErrand) and any(answer.problem for answer in answers):
-        supplies.play.show(escape_controls(f"Not done: {first.label}. The hosts that need it report the cause."))
+        supplies.play.warn(escape_controls(f"Not done: {first.label}. The hosts that need it report the cause."))
 
 
 def record_failure(board: Board, number: int, failed_result: Mapping[str, Any], is_hidden: bool) -> None:
@@ -104,4 +104,4 @@ def record_failure(board: Board, number: int, failed_result: Mapping[str, Any], 
     if not (is_hidden or failed_result.get("_ansible_no_log")):
         message = quoted_variables.hide(str(failed_result.get("msg") or ""))
     problem["msg"] = errand.describe_failure(message)
-    board.record_answers(number, [Answer(problem=problem)])
+    board.record_answers(number, [Answer(board.read_reply(number), problem)])

@@ -86,24 +86,25 @@ class Certification:
         self._creates_cas = creates_cas
 
     def obtain(self, csrs: Sequence[WaitingCsr]) -> None:
-        """Have these CSRs signed, and install the certificates."""
+        """Have these CSRs signed, and install the certificates.
+
+        The own CAs come first, all at once, and then one issuer after the other: the user's tasks may log in with a
+        certificate of an earlier issuer, and two ACME servers may expect different records under the same name.
+        """
         self.held.update({csr.row["key"]: csr.row["held"] for csr in csrs if csr.row["held"]})
+        groups = self._group_by_issuer(csrs)
         tickets: list[tuple[_Order, Ticket[Any]]] = []
-        acme_orders = []
-        for group, orders in self._group_by_issuer(csrs):
-            if group["kind"] == "acme":
-                acme_orders.append((group["settings"], orders))
-            elif group["kind"] == "authority":
+        for group, orders in groups:
+            if group["kind"] == "authority":
                 tickets += [(order, self._send_to_ca(order, group["settings"])) for order in orders]
-            else:
+        self._await_certificates(tickets)
+
+        for group, orders in groups:
+            if group["kind"] == "acme":
+                self._ask_acme_server(group["settings"], orders)
+            elif group["kind"] != "authority":
                 path = TasksIssuer(group["settings"]).certify_path
-                tickets += [(order, self._send_to_tasks(order, path)) for order in orders]
-        if tickets:
-            self._run.wait()
-            self._install([(order, self._read_answer(order, ticket)) for order, ticket in tickets])
-        # One server after the other, because two may expect different records under the same name.
-        for settings, orders in acme_orders:
-            self._ask_acme_server(settings, orders)
+                self._await_certificates([(order, self._send_to_tasks(order, path)) for order in orders])
 
     def build_problem(self) -> Problem | None:
         """Return one problem that names each key that has failed, or None."""
@@ -165,6 +166,12 @@ class Certification:
         }
         return self._run.send(kinds.RunIssuerTasks(path=str(path), variables={"keyops_to_certify": to_certify}))
 
+    def _await_certificates(self, tickets: Sequence[tuple[_Order, Ticket[Any]]]) -> None:
+        """Wait for these errands, and install the certificates that they have obtained."""
+        if tickets:
+            self._run.wait()
+            self._install([(order, self._read_answer(order, ticket)) for order, ticket in tickets])
+
     def _read_answer(self, order: _Order, ticket: Ticket[Any]) -> Mapping[str, Any] | None:
         """Return what the issuer adds to an item of key_certificate. Record its refusal, and return None for that."""
         answer = ticket.answer
@@ -195,30 +202,16 @@ class Certification:
         """Order certificates with DNS-01, install them, and withdraw the challenges."""
         run = self._run
         wanted = [{"request": order.csr.row["request"], "replaces": order.options.get("replaces")} for order in orders]
-        ordered = run.call("acme_order", {"acme": settings, "orders": wanted}, common=())
-        if not ordered.get("changed"):  # otherwise acme_certificates reports the orders that were refused
-            for order in orders:
-                self._fail(order.key, problems.read(ordered))
-            return
-
-        records: list[object] = []
-        for row in ordered["results"]:
-            records += [record for record in row["challenges"] if record not in records]
-        path = str(settings["dns_tasks"]) if records else ""
-        publication = kinds.PublishChallenges(
-            path=path,
-            variables={"keyops_dns_challenge": {"state": "present", "records": records}},
-            position=orders[0].csr.position,
-            orders=ordered["results"],
-        )
-        published = run.send(publication)
+        path = str(settings.get("dns_tasks") or "")
+        ticket = run.send(kinds.OrderWithDns(path=path, position=orders[0].csr.position, orders=wanted))
         run.wait()
-        rows = published.answer.reply or [{}] * len(orders)
-        answers = [Answer(row, published.answer.problem) for row in rows]
+        reply = ticket.answer.reply or kinds.DnsOrders(orders=[], records=[], results=[])
+        rows = reply["results"] or [{}] * len(orders)
+        answers = [Answer(row, ticket.answer.problem) for row in rows]
         self._install([(order, self._read_row(order, answer)) for order, answer in zip(orders, answers, strict=True)])
 
-        if records:
-            variables = {"keyops_dns_challenge": {"state": "absent", "records": records}}
+        if reply["records"]:
+            variables = {"keyops_dns_challenge": {"state": "absent", "records": reply["records"]}}
             withdrawn = run.send(kinds.WithdrawChallenges(path=path, variables=variables))
             run.wait()
             if withdrawn.answer.problem:

@@ -54,6 +54,7 @@ class Provision(Routine[Inputs]):
     """Give a host the keys and certificates that it declares."""
 
     name = "provision"
+    notifies = True
 
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)

@@ -6,7 +6,7 @@
 
 1. The first pass rotates what depends on no intermediate CA in the batch. A host's own CAs come before all else.
 2. Each CA on a host or a token is asked once for its CRL. The reply shows whether the CA has changed.
-   A host that is down still has its CAs asked, and fails only then.
+   A host that is down still has its CAs asked, and fails only then, unless its failure is to end the play.
 3. One more pass for each level of intermediates rotates the keys below them (_rotation/ca_passes.py).
    A station then has the CRLs renewed that its delivered certificates need.
 4. Two more passes switch the keys on shared HSMs (_rotation/shared_switches.py).
@@ -47,6 +47,7 @@ class Rotate(Routine[Inputs]):
     """Replace the keys and certificates of a host that are due."""
 
     name = "rotate"
+    notifies = True
 
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
@@ -108,7 +109,9 @@ class Rotate(Routine[Inputs]):
             if self._crl_tickets is None and not self._has_unfinished_ca():
                 self._send_crl_errands()
             requests = Requests(**self._progress["requests"])
+            self.run.owes_notification = bool(requests.served)
             certification = self._certify(requests)
+            self.run.owes_notification = False
             notification = self._notify(requests)
             if not requests.resumes:
                 return
@@ -141,17 +144,16 @@ class Rotate(Routine[Inputs]):
 
     def _certify(self, requests: Requests) -> Certification:
         """Obtain the requested certificates, and return the outcome."""
-        if requests.resumes:
-            # rotated_keys evaluates the files that these tasks leave, so their answers are not needed.
-            for to_certify in requests.uncertified:
-                variables = {"keyops_to_certify": to_certify}
-                self.run.send(kinds.RunIssuerTasks(path=self._options["certify_tasks"], variables=variables))
         issuer = self._options.get("issuer")
         certification = Certification(self.run, issuer, self._describe_records)
         if not issuer and "certify_tasks" in self._options:  # those tasks then also renew certificates
             issuer = {"tasks": self._options["certify_tasks"]}
         certification.obtain(declared_csrs.describe(self._declared, requests.waiting, issuer))
         if requests.resumes and requests.uncertified:
+            # rotated_keys evaluates the files that these tasks leave, so their answers are not needed.
+            for to_certify in requests.uncertified:
+                variables = {"keyops_to_certify": to_certify}
+                self.run.send(kinds.RunIssuerTasks(path=self._options["certify_tasks"], variables=variables))
             self.run.wait()
         return certification
 
@@ -197,7 +199,7 @@ class Rotate(Routine[Inputs]):
 
     def _renew_crls_without_host(self) -> None:
         """Ask the CAs of a host that is down, since it may be their only member, and others still need their CRLs."""
-        if self._options["compromised"]:
+        if self._options["compromised"] or self.run.play.are_errors_fatal:
             return
         if self._crl_tickets is None:
             self._send_crl_errands()

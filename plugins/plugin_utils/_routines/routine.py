@@ -13,10 +13,11 @@ from typing import Any, ClassVar, Generic, TypedDict, TypeVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_files, run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import HostUnreachable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Board
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import order, problems
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Board, Pause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import WAIT, Journal, Paused, Run, Stopped
 
 InputsT = TypeVar("InputsT")
@@ -42,6 +43,8 @@ class Routine(abc.ABC, Generic[InputsT]):
 
     #: The value of ``__keyops_routine``.
     name: ClassVar[str]
+    #: Whether it may have to run the user's notify tasks or handlers.
+    notifies: ClassVar[bool] = False
 
     def __init__(self, run: Run, inputs: InputsT) -> None:
         self.run = run
@@ -61,9 +64,10 @@ class _State(TypedDict):
 
     journal: Journal
     result: TaskResult
-    play: str
-    #: How often the host has started this routine in that play.
-    starts: int
+    #: See ``Run.scope``.
+    scope: str
+    #: The result with which the host fails when its wait ends.
+    failure: TaskResult | None
 
 
 def advance(routine_class: type[Routine[Any]], play: PlayAccess, options: Mapping[str, Any]) -> TaskResult:
@@ -77,23 +81,22 @@ def advance(routine_class: type[Routine[Any]], play: PlayAccess, options: Mappin
             return _keep_waiting(board, play, state)
         state["journal"].append((WAIT, [dataclasses.asdict(answer) for answer in answers]))
     else:
-        state = _start(play, state)
+        state = _State(journal=[], result={}, scope=_start_scope(routine_class.name, play), failure=None)
 
     board.withdraw()
-    run = Run(play, options, state["journal"], f"{state['play']} {routine_class.name} {state['starts']}")
-    routine = routine_class(run, options["inputs"])
-    try:
-        routine.proceed()
-    except Paused as interruption:
-        state["result"] = {**routine.build_result(), "waits": True}
-        board.post(interruption.pause, play.lockstep)
-    except Stopped as interruption:
-        return play.add_changes(interruption.result)
-    except KeyopsError as error:
-        return play.add_changes({"failed": True, **problems.of_error(error)})
-    else:
-        state["result"] = routine.build_result()
-        state["journal"] = []
+    if state["failure"]:
+        return _fail(state["failure"])
+
+    run = Run(play, options, state["journal"], state["scope"])
+    failure = _proceed(routine_class(run, options["inputs"]), board, state)
+    if failure:
+        failure = play.add_changes(failure)
+        if not (routine_class.notifies and _may_end_play(play)):
+            return _fail(failure)
+        # Another host may have switched a key in this task, and must still run its handlers.
+        state["failure"] = failure
+        state["result"] = {"waits": True}
+        board.post(Pause([], order.FAILURE), play.lockstep)
     run_files.write(state_name, state)
     return play.add_changes(state["result"])
 
@@ -103,10 +106,43 @@ def select_values(result: Mapping[str, Any]) -> TaskResult:
     return {name: value for name, value in result.items() if name not in _OF_TASK}
 
 
-def _start(play: PlayAccess, earlier: _State | None) -> _State:
-    play_name = run_notes.name_play(play.variables)
-    earlier_starts = earlier["starts"] if earlier and earlier["play"] == play_name else 0
-    return _State(journal=[], result={}, play=play_name, starts=earlier_starts + 1)
+def _start_scope(routine: str, play: PlayAccess) -> str:
+    """Return the scope of a routine that starts now. It counts the starts, because a loop repeats one call site."""
+    name = f"starts {routine} {play.call_site} {play.host}"
+    starts = (run_files.read(name) or 0) + 1
+    run_files.write(name, starts)
+    return f"{play.call_site} {routine} {starts}"
+
+
+def _proceed(routine: Routine[Any], board: Board, state: _State) -> TaskResult | None:
+    """Run a routine to its next wait or its end, and update the state. Return its failure if it cannot continue."""
+    try:
+        routine.proceed()
+    except Paused as interruption:
+        state["result"] = {**routine.build_result(), "waits": True}
+        board.post(interruption.pause, routine.run.play.lockstep)
+    except Stopped as interruption:
+        return interruption.result
+    except KeyopsError as error:
+        return {"failed": True, **problems.of_error(error)}
+    except HostUnreachable as error:
+        return {"unreachable": True, "msg": str(error)}
+    else:
+        state["result"] = routine.build_result()
+        state["journal"] = []
+    return None
+
+
+def _may_end_play(play: PlayAccess) -> bool:
+    """Return whether a failure of this host may end the play for the others."""
+    return play.lockstep and (play.are_errors_fatal or play.has_failure_limit)
+
+
+def _fail(failure: TaskResult) -> TaskResult:
+    """Return a failed result, or raise HostUnreachable if it describes that."""
+    if failure.get("unreachable"):
+        raise HostUnreachable(failure["msg"])
+    return failure
 
 
 def _keep_waiting(board: Board, play: PlayAccess, state: _State) -> TaskResult:

@@ -63,6 +63,7 @@ class Run:
         stage: The stage at which the next wait ends (_errands/order.py).
         scope: A name that only the hosts in the same run of the same routine share.
         has_changed: Whether any call so far has made a change, in this task or an earlier one.
+        owes_notification: See ``Pause``. It applies to the next waits.
     """
 
     def __init__(self, play: PlayAccess, common_options: Mapping[str, Any], journal: Journal, scope: str) -> None:
@@ -70,6 +71,7 @@ class Run:
         self.stage = order.FIRST
         self.scope = scope
         self.has_changed = False
+        self.owes_notification = False
         self._common_options = common_options
         self._journal = journal
         self._position = 0
@@ -140,7 +142,8 @@ class Run:
         """Wait as ``wait`` does, and at least until the other hosts have finished the present task."""
 
         def pause() -> list[dict[str, Any]]:
-            raise Paused(Pause([ticket.errand for ticket in self._tickets], self.stage, is_final))
+            errands = [ticket.errand for ticket in self._tickets]
+            raise Paused(Pause(errands, self.stage, is_final, self.owes_notification))
 
         answers = self._take_step(WAIT, pause)
         if len(answers) != len(self._tickets):

@@ -40,6 +40,7 @@ class Serve(Routine[Inputs]):
     """Bring the services of a host up to date."""
 
     name = "serve"
+    notifies = True
 
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)

@@ -148,7 +148,9 @@ class Services:
         if not (runs_handlers or (self._settings.has_tasks and switched)):
             return None
         ticket = self._run.send(kinds.Notify(switched=switched, runs_handlers=runs_handlers))
+        self._run.owes_notification = True
         self._run.wait()
+        self._run.owes_notification = False
         return ticket.answer.problem["msg"] if ticket.answer.problem else None
 
 

@@ -21,9 +21,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from faults.outside import key_id
 from issuers.authorities import create_csr, verify_with_openssl
+from issuers.new_fleet import NewFleet
 from issuers.pebble import Pebble, start_pebble
 from issuers.scripted_acme import run_module, start_scripted_server
-from plays import story
+from plays import own_plays, story
 from plays.local_play import Controller, parse_changed_counts
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -123,6 +124,34 @@ def test_a_failure_keeps_the_other_certificates_and_leaves_no_challenge(pebble: 
     assert named == {"unresolved", "mistyped", "bad"}
     assert [path.name for path in tmp_path.glob("*.pem")] == ["good.pem"]
     assert not list((tmp_path / "www/.well-known/acme-challenge").iterdir()) and not (tmp_path / "wwww").exists()
+
+
+def test_hosts_with_one_wildcard_name_reuse_the_first_authorization(pebble: Pebble, tmp_path: Path) -> None:
+    fleet = NewFleet(tmp_path, "lb1", "lb2", "lb3")
+    issuer = {"acme": {**pebble.settings, "dns_tasks": pebble.dns.write_tasks(tmp_path)}}
+    items = [fleet.declare(host, "star", "tls_server", issuer, names=["*.lb.example.net"]) for host in fleet.hosts]
+
+    run = own_plays.run(fleet, [own_plays.build_play("all", own_plays.include("provision"))])
+
+    assert run.returncode == 0, run.stdout
+    assert all("OK" in verify_with_openssl(pebble.root, Path(item["certificate"]).read_text()) for item in items)
+    changes = re.findall(r"(Added|Removed) DNS-01.*lb\.example\.net", (pebble.folder / "dns.log").read_text())
+    assert changes == ["Added", "Removed"]
+
+
+def test_challenges_are_withdrawn_after_their_publication_has_failed(pebble: Pebble, tmp_path: Path) -> None:
+    fleet = NewFleet(tmp_path, "web1")
+    report = {"debug": {"msg": "{{ keyops_dns_challenge.state }} {{ keyops_dns_challenge.records[0].name }}"}}
+    (tmp_path / "dns.yml").write_text(
+        json.dumps([{**report, "failed_when": "keyops_dns_challenge.state == 'present'"}])
+    )
+    fleet.declare("web1", "half", "tls_server", {"acme": {**pebble.settings, "dns_tasks": str(tmp_path / "dns.yml")}})
+
+    run = own_plays.run(fleet, [own_plays.build_play("all", own_plays.include("provision"))])
+
+    assert run.returncode == 2
+    assert "the challenges were not published" in run.stdout
+    assert "absent _acme-challenge.half.example.com" in run.stdout
 
 
 def issue(pebble: Pebble, settings: dict, *csrs: str) -> list[str]:

@@ -85,7 +85,8 @@ def load_action(name: str) -> type:
 
 def _run_action(call: Call) -> dict:
     """Run an action plugin of the collection, with the few members of Ansible's objects that it uses."""
-    play = SimpleNamespace(vars=call.play_variables, strategy="linear", _included_path=None)
+    play = SimpleNamespace(vars=call.play_variables, strategy="linear", max_fail_percentage=None, _included_path=None)
+    play._uuid = str(call.variables.unevaluated.get("ansible_play_name"))
     task = SimpleNamespace(
         action=call.action,
         args=_serialize(call.options),
@@ -99,7 +100,8 @@ def _run_action(call: Call) -> dict:
         failed_when=[call.keywords["failed_when"]] if "failed_when" in call.keywords else [],
         no_log=False,
         run_once=call.keywords.get("run_once", False),
-        _parent=play,
+        any_errors_fatal=call.keywords.get("any_errors_fatal", False),
+        _parent=SimpleNamespace(get_path=lambda: "", _parent=None),
     )
     action = load_action(call.action.rpartition(".")[2])(task, _CONNECTION, None, _LOADER, _Templar(), None)
     displayed: list[str] = []

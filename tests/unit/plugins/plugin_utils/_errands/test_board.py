@@ -65,6 +65,15 @@ def test_a_later_stage_waits_until_no_host_posts_an_earlier_one():
     assert describe_work("web1")["includes"] == [{"file": "ask_cas.yml"}]
 
 
+@pytest.mark.parametrize("owes_notification", [False, True])
+def test_a_failure_precedes_all_work_except_an_owed_notification(owes_notification):
+    failing = post("web1", stage=order.FAILURE)
+    Board("provision", "web2").post(Pause([sign("a")], order.FIRST, owes_notification=owes_notification), True)
+
+    assert bool(describe_work("web2")["includes"]) is owes_notification
+    assert (failing.collect_answers() is None) is owes_notification
+
+
 def test_without_lockstep_a_host_runs_its_own_errands_and_waits_for_no_other():
     post("web1", sign("a"), lockstep=False)
     second = post("web2", sign("b"), stage=order.TRUST, lockstep=False)

@@ -36,8 +36,8 @@ class Host:
         self.calls = []
         self.warnings = []
 
-    def step(self, resumes, first="private_key"):
-        play = PlayAccess("web1", False, True, None, {}, self._run_action, None, self.warnings.append, print)
+    def step(self, resumes, first="private_key", call_site="site.yml:1"):
+        play = PlayAccess("web1", False, True, None, {}, self._run_action, None, self.warnings.append, call_site)
         result = advance(Example, play, {"resumes": resumes, "inputs": {"first": first}})
         running.describe_work("example", "web1", ["web1", "ca1"])
         return result
@@ -80,6 +80,16 @@ def test_a_second_run_of_the_role_shares_nothing_with_the_first(host):
     host.step(resumes=False)
 
     assert host.calls == ["private_key", "private_key"]
+    assert not Board("example", "web1").is_answered(0)
+
+
+def test_a_repeated_call_shares_nothing_with_the_first_after_another_call(host):
+    for call_site in ("site.yml:1", "site.yml:2"):
+        host.step(resumes=False, call_site=call_site)
+        Board("example", "web1").record_answers(0, [Answer(True)])
+
+    host.step(resumes=False, call_site="site.yml:1")
+
     assert not Board("example", "web1").is_answered(0)
 
 

@@ -1,0 +1,23 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""An action that runs within another one's task gets its options as a task would."""
+
+from unittest import mock
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import ModuleRunner
+
+#: The value of the variable ``omit`` before ansible-core 2.19.
+OMIT = "__omit_place_holder__0123"
+
+
+def test_omitted_members_of_module_defaults_are_left_out():
+    runner = mock.MagicMock()
+    runner._templar.template = lambda value: value
+    defaults = {"policy": OMIT, "vault": {"path": "/vault.db", "log_signing_key": OMIT}}
+    runner._task.module_defaults = [{"group/keyops.lifecycle.all": defaults}]
+
+    ModuleRunner.run_action(runner, "keyops.lifecycle.csr", {"keys": [{"key": "/a", "pin": OMIT}]}, {"omit": OMIT})
+
+    assert runner._task.copy().args == {"vault": {"path": "/vault.db"}, "keys": [{"key": "/a"}]}
