@@ -117,6 +117,10 @@ progress:
   description: What the run has done so far.
   returned: success
   type: dict
+assumed_cas:
+  description: By key identifier, the expiry of each CA with which the run has planned.
+  returned: success
+  type: dict
 problem:
   description: The C(msg) and C(error_class) with which the role fails at its end.
   returned: if a person has a problem

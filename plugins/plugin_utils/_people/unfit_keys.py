@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
@@ -41,7 +42,7 @@ def add_facts(host: ManagedHost, settings: Settings, observed: Observed) -> Obse
         ca = issuer.find_present_ca(host.playbook_dir, host.vault)
         issuers[name] = EntryIssuer(issuer.identify(), ca.ca_id if ca else "")
         if ca:
-            expiries[name] = ca.not_after
+            expiries[name] = times.parse(ca.not_after)
 
     facts = delivered_keys.read(host.vault, observed.people.by_id.values(), issuers, observed.origins)
     certificates = _find_signing_certificates(host, observed)
@@ -87,6 +88,12 @@ def _warn_of_waiting_renewals(run: PeopleRun) -> None:
     for cause, person_ids in people_by_cause.items():
         names = join_first(sorted(person_ids), _MAX_NAMED_PEOPLE)
         run.warnings.append(f"{names}: a certificate is due, but its renewal waits. {cause}")
+
+
+def describe_cas(observed: Observed) -> dict[str, str]:
+    """Return, by key identifier, the expiry of each CA that the plan has assumed."""
+    facts = observed.facts
+    return {facts.issuers[entry].ca_id: times.format_time(end) for entry, end in facts.issuer_expiries.items()}
 
 
 def list_with_former_ca(run: PeopleRun) -> list[str]:

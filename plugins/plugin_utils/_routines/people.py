@@ -11,7 +11,7 @@ from typing import Any, TypedDict
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import OpenRevocations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_offers
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import present_cas, revocation_offers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import CESSATION
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import crls, revoke
@@ -41,11 +41,11 @@ class People(Routine[Inputs]):
         self._call({})
         if "history_results" in self._options:  # the role has come this far before
             return
-        if "to_certify" in self._result:
-            self._call({"issuer_problems": self._certify(self._result["to_certify"])})
-        if "to_revoke" in self._result:
-            self._call({"revoked": self._revoke(self._result["to_revoke"])})
+        self._ask_cas()
         found = crls.renew_for_people(self.run, self._options["keys"], self._options["issuer"])
+        if self.run.remember(self._has_changed_ca):
+            self._call({"previous": self._result["progress"]})
+            self._ask_cas()
         self._result["progress"]["crl_problems"] = found  # so that the step after the histories returns them too
 
     def build_result(self) -> TaskResult:
@@ -58,6 +58,22 @@ class People(Routine[Inputs]):
             result["problem"] = {"msg": joined["msg"], "error_class": joined["error_class"]}
             result["remedies"] = joined["remedies"]
         return result
+
+    def _ask_cas(self) -> None:
+        """Obtain the certificates and the revocations that the last call has requested."""
+        if "to_certify" in self._result:
+            self._call({"issuer_problems": self._certify(self._result["to_certify"])})
+        if "to_revoke" in self._result:
+            self._call({"revoked": self._revoke(self._result["to_revoke"])})
+
+    def _has_changed_ca(self) -> bool:
+        """Return whether an issuer that was asked for its CRL has another key or expiry than the plan has assumed."""
+        for entry in self._options["keys"] or [{}]:
+            issuer = entry.get("issuer") or self._options["issuer"]
+            ca = present_cas.read_announced(issuer["authority"]) if "authority" in issuer else None
+            if ca and self._result["assumed_cas"].get(ca.ca_id) != ca.not_after:
+                return True
+        return False
 
     def _call(self, answers: Mapping[str, Any]) -> None:
         options = dict(self._options)

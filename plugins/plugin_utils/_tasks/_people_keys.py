@@ -411,6 +411,7 @@ def _report(people_run: PeopleRun) -> TaskResult:
         "progress": people_run.progress,
         "totals": summary.count(people_run),
         "lines": lines,
+        "assumed_cas": unfit_keys.describe_cas(people_run.observed),
         "warnings": list(dict.fromkeys(people_run.warnings)),
     }
     events = people_run.progress["events"]

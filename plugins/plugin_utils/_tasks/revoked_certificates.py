@@ -6,13 +6,19 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Collection
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    HostError,
+    KeyopsError,
+    OptionError,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
@@ -28,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_acc
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     absent_cas,
     ca_lineages,
+    present_cas,
     revocation_notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes, known_cas, standing
@@ -60,6 +67,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     result = dict(reply.raw)
     result.pop("renewed_crls", None)
     reported_copy = result.pop("ca_copy", None)
+    with contextlib.suppress(FormatError):  # not every reply has a copy, and keep_copy warns of a malformed one
+        present_cas.announce(task.host, absent_cas.parse_copy(task.host, task.params, reported_copy))
     if not task.check_mode:
         warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
         requested = {canonical.hash_bytes(certificate) for certificate in certificates}

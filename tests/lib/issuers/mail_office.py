@@ -26,6 +26,7 @@ class MailOffice:
 
     Attributes:
         nightly: The playbook that keeps the holder's key current.
+        ca: The item of the first issuing CA, whose first certificate is ``first_ca``.
     """
 
     def __init__(self, simulation: Simulation, holder: str, ca_host: str | None = "ca1") -> None:
@@ -43,6 +44,7 @@ class MailOffice:
         self.variables = self.fleet.hosts["mail1"]
         self.root = self.fleet.declare("ca1", "root", "ca", "self_signed")
         self.ca = self.add_ca("issuing")
+        self.first_ca = x509.load_pem_x509_certificate(Path(self.ca["certificate"]).read_bytes())
 
         self.outbox = self.directory / "mail1/state/people"
         if holder == HOST:

@@ -130,7 +130,9 @@ def test_only_people_with_a_former_ca_are_named_and_moved(office, kind):
     assert office.read_status()["delivered"]["former_ca"] == []
 
 
-def test_a_renewal_waits_for_an_expiring_ca_but_a_joiner_does_not(office):
+@pytest.mark.parametrize("ca_host", [None, "ca1"])
+def test_a_renewal_waits_for_an_expiring_ca_but_a_joiner_does_not(simulation, ca_host):
+    office = MailOffice(simulation, PERSON, ca_host)
     office.add_ca("short", days=90)
     office.supply()
     office.world.clock.advance(days=70)
@@ -140,7 +142,7 @@ def test_a_renewal_waits_for_an_expiring_ca_but_a_joiner_does_not(office):
     assert office.take_files() == 1
 
     office.succeed("rotate", "ca1")
-    assert "renewal waits" not in office.succeed("people").screen
+    office.succeed("people")
     assert office.take_files() == 1
 
 

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
 from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_flow
@@ -35,6 +35,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     ca_lineages,
     issuer_settings,
     new_ca_keys,
+    present_cas,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import (
     authority_checks,
@@ -46,8 +47,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.iss
     Issuer,
     IssuerContext,
     IssuerStatus,
-    PresentCa,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.present_cas import PresentCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 _SECRET_SETTINGS = ("key_passphrase", "key_pin")
@@ -188,10 +189,7 @@ class AuthorityIssuer(Issuer):
 
     def find_present_ca(self, playbook_dir: str, vault: Vault) -> PresentCa | None:
         dates = self.read_dates(playbook_dir)
-        if dates:
-            return PresentCa(dates["id"], times.parse(dates["not_after"]))
-        copy = absent_cas.read_copy(vault, str(self.settings.get("host") or "localhost"), str(self.settings["key"]))
-        return PresentCa(copy.id, times.parse(copy.not_after)) if copy else None
+        return PresentCa(dates["id"], dates["not_after"]) if dates else present_cas.read(vault, self.settings)
 
     def renew_crl(self, context: CrlContext) -> list[str]:
         if self.needs_crl_task():

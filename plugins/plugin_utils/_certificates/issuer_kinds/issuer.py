@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profil
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import Subject
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.present_cas import PresentCa
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import issuer_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -137,14 +138,6 @@ class IssuerStatus:
     warnings: tuple[str, ...] = ()
     records: Records | None = field(default=None, compare=False)
     subject: Subject | None = field(default=None, compare=False)
-
-
-@dataclass(frozen=True)
-class PresentCa:
-    """The authority key identifier of an issuer's new certificates, and the earliest expiry in its chain."""
-
-    ca_id: str
-    not_after: datetime.datetime
 
 
 class Issuer(ABC):

@@ -1,0 +1,57 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Answer which key and expiry a CA on another host has: by its last reply in this run, or else by the vault's copy."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, ca_lineages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+
+class PresentCa(NamedTuple):
+    """The authority key identifier of a CA's new certificates, and the earliest expiry in its chain."""
+
+    ca_id: str
+    not_after: str
+
+
+def announce(host: str, copy: CaCopy) -> None:
+    """Note what a CA's host has reported, for the rest of the run. This also works in check mode."""
+    topic = _name_topic(host, copy.path)
+    number = len(run_notes.read(topic))
+    run_notes.add(topic, json.dumps([number, copy.id, copy.not_after]))
+
+
+def read_announced(settings: Mapping[str, Any]) -> PresentCa | None:
+    """Return the last report in this run of the CA with these settings of ``authority``."""
+    topic = _name_topic(_get_host(settings), str(settings["certificate"]))
+    notes = [json.loads(note) for note in run_notes.read(topic)]
+    if not notes:
+        return None
+    _number, ca_id, not_after = max(notes)
+    return PresentCa(ca_id, not_after)
+
+
+def read(vault: Vault, settings: Mapping[str, Any]) -> PresentCa | None:
+    """Return the latest that is known of that CA."""
+    announced = read_announced(settings)
+    if announced:
+        return announced
+    copy = absent_cas.read_copy(vault, _get_host(settings), str(settings["key"]))
+    return PresentCa(copy.id, copy.not_after) if copy else None
+
+
+def _get_host(settings: Mapping[str, Any]) -> str:
+    return str(settings.get("host") or "localhost")
+
+
+def _name_topic(host: str, certificate: str) -> str:
+    return f"present CA {ca_lineages.name_ca(host, certificate)}"
