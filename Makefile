@@ -288,10 +288,10 @@ run-unit-host:
 	@KEYOPS_VENV=$(build)/venv-host $(run) tests/tools/stage $(stage) pytest $(slowest) $(addprefix --tier=,$(tiers)) $(host_tests)
 
 .PHONY: simulate
-simulate: setup ## Simulate years of a fleet (HISTORIES=16 STEPS=40; START=name; KEYOPS_SEED; KEEP_GOING=true; REPLAY=file repeats a list of commands)
+simulate: setup ## Simulate years of a fleet (HISTORIES=17 STEPS=40; START=name; KEYOPS_SEED; KEEP_GOING=true; REPLAY=file repeats a list of commands)
 	$(step) "simulation of a fleet"
 	@PYTHONPATH=$(build)/collections:agent:tests/lib $(run) tests/tools/stage simulate python -m simulation \
-		--histories $(or $(HISTORIES),16) --steps $(or $(STEPS),40) $(if $(START),--start "$(START)") $(if $(REPLAY),--replay "$(REPLAY)") $(if $(KEEP_GOING),--keep-going)
+		--histories $(or $(HISTORIES),17) --steps $(or $(STEPS),40) $(if $(START),--start "$(START)") $(if $(REPLAY),--replay "$(REPLAY)") $(if $(KEEP_GOING),--keep-going)
 
 .PHONY: story
 story: collection ## Run the demo on the oldest ansible-core

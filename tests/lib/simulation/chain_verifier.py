@@ -14,9 +14,11 @@ from pathlib import Path
 
 
 @functools.lru_cache(maxsize=64)
-def find_error(chain: bytes, roots: bytes, crls: bytes, time: datetime.datetime) -> str | None:
+def find_error(
+    chain: bytes, roots: bytes, crls: bytes, time: datetime.datetime, purpose: str = "sslclient"
+) -> str | None:
     """Return why OpenSSL rejects a client's chain at this time, or None. It needs a current CRL from every CA."""
-    command = ["openssl", "verify", "-x509_strict", "-purpose", "sslclient", "-attime", str(int(time.timestamp()))]
+    command = ["openssl", "verify", "-x509_strict", "-purpose", purpose, "-attime", str(int(time.timestamp()))]
     command += ["-trusted", "roots", "-crl_check_all", "-CRLfile", "crls", "-untrusted", "chain", "chain"]
     with tempfile.TemporaryDirectory() as directory:
         for name, content in {"chain": chain, "roots": roots, "crls": crls}.items():

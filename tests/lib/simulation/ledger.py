@@ -176,11 +176,13 @@ class State:
         token_objects: By host, the objects on its token.
         deposits: By path, the deposits for the escrow agency.
         revoked: The serial numbers on the CA's CRL.
-        ever_revoked: Those that were on it at any time until then.
+        ever_revoked: Those that were on it at any time until then, and those of people on a CRL of the mesh.
         issued: The serial numbers of all certificates that were seen until then.
         has_issuer_key: Whether the key of the fleet's CA is in its file or on its token.
         parcels: By path, the files for people that are on the station.
         released: All such files that could be taken at any time until then, oldest first.
+        mesh_revoked: By serial number, when a CA of the mesh has revoked a certificate.
+        below_banned_cas: The serial numbers of people's certificates whose chain has a banned CA key.
     """
 
     vault: VaultContents
@@ -195,6 +197,8 @@ class State:
     has_issuer_key: bool
     parcels: dict[str, Parcel]
     released: list[Parcel]
+    mesh_revoked: dict[int, datetime.datetime]
+    below_banned_cas: set[int]
 
     def find_key(self, path: str) -> Key | None:
         """Return the key at this path or URI."""
@@ -204,6 +208,10 @@ class State:
         """Return the copies at this path, or at this URI in any spelling."""
         name = locations.get_name(path)
         return [copy for copy in self.copies if locations.get_name(copy.path) == name]
+
+    def is_revoked(self, serial: int) -> bool:
+        """Return whether a certificate is on a CRL, or is a person's from a banned CA."""
+        return serial in self.revoked or serial in self.mesh_revoked or serial in self.below_banned_cas
 
     def is_on_a_host(self, key: Key) -> bool:
         """Return whether any host has a copy of a key."""
@@ -231,6 +239,7 @@ class Ledger:
         token_users: By token and label, the names of the hosts that may have used the key, and have not given it up.
         rollbacks: Each restore of the vault, oldest first.
         mesh_chains: Each chain that a member of the mesh has presented.
+        people_chains: By serial number, the chain of each certificate from the mesh that was released to a person.
         parcel_reader: It knows all pages that the station has written.
     """
 
@@ -247,6 +256,7 @@ class Ledger:
         self.token_users: dict[tuple[Token, str], set[str]] = {}
         self.rollbacks: list[Rollback] = []
         self.mesh_chains: list[bytes] = []
+        self.people_chains: dict[int, bytes] = {}
         self.parcel_reader = parcels.ParcelReader()
         self._released: list[Parcel] = []
         self._world = world
@@ -309,7 +319,8 @@ class Ledger:
 
         crl = world.authority.read_crl()
         revoked = {entry.serial_number for entry in crl or ()}
-        self._ever_revoked = self._ever_revoked | revoked
+        mesh_revoked = self._read_mesh_revocations(files)
+        self._ever_revoked = self._ever_revoked | revoked | (mesh_revoked.keys() & self.people_chains.keys())
         issued = set()
         for key in self.keys.values():
             issued.update(key.certificates)
@@ -330,6 +341,8 @@ class Ledger:
             has_issuer_key,
             on_station,
             self._released,
+            mesh_revoked,
+            self._find_below_banned_cas(vault),
         )
 
     def observe_run(self) -> State:
@@ -378,6 +391,29 @@ class Ledger:
             key = self.keys[key_id]
             key.was_in_use = True
             key.has_messages |= not key.signs
+        if self._world.staff.has_private_ca and not parcel.is_history:
+            for certificate in parcel.list_certificates():
+                issuers = parcel.list_certificates(self.find_issuer(certificate).key_id)
+                chain = [link.public_bytes(serialization.Encoding.PEM) for link in (certificate, *issuers)]
+                self.people_chains[certificate.serial_number] = b"".join(chain)
+
+    def _read_mesh_revocations(self, files: dict[str, bytes]) -> dict[int, datetime.datetime]:
+        hosts = self._world.mesh.hosts if self._world.mesh else ()
+        directories = tuple(f"{host.keys_dir}/" for host in hosts)
+        revoked = {}
+        for path, content in files.items():
+            if path.startswith(directories) and path.endswith("/crl.pem"):
+                crl = x509.load_pem_x509_crl(content)
+                revoked.update({entry.serial_number: entry.revocation_date_utc for entry in crl})
+        return revoked
+
+    def _find_below_banned_cas(self, vault: VaultContents) -> set[int]:
+        serials = set()
+        for serial, chain in self.people_chains.items():
+            cas = map(self.find_issuer, x509.load_pem_x509_certificates(chain))
+            if any(vault.has(f"freezes/ban/{ca.key_id}") for ca in cas):
+                serials.add(serial)
+        return serials
 
     def _record_mesh_chains(self, files: dict[str, bytes]) -> None:
         for member in self._world.mesh.members if self._world.mesh else ():

@@ -80,6 +80,7 @@ class Staff:
         purposes: Those of the entries of ``keyops_people_keys``.
         is_spreadsheet: Whether the list is a CSV file, and not a variable.
         has_plaintext_pages: Whether the pages are not encrypted to the help desk.
+        has_private_ca: Whether the mesh's intermediate certifies the people, and not the fleet's CA.
         directory: Where the station puts ``files``, ``pages`` and ``certificates``.
         taken: The help desk's directory, to which it moves the files and pages.
     """
@@ -91,6 +92,7 @@ class Staff:
         self.purposes = [ENCRYPTION, SIGNING]
         self.is_spreadsheet = False
         self.has_plaintext_pages = False
+        self.has_private_ca = False
         self.work_directory = self.station.disk / "state/people/work"
         self.directory = self._default_directory = self.work_directory.parent
         self.taken = directory / "help-desk/taken"

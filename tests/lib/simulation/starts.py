@@ -204,6 +204,15 @@ PEOPLE = Start(
     omitted_fleet_choices=("post_quantum",),
 )
 
+#: The same, with certificates from the private CA, whose members verify them.
+PEOPLE_WITH_PRIVATE_CA = Start(
+    "people with a private CA",
+    commands=("add_mesh", "add_station private_ca=yes"),
+    favoured_steps=(*_CA_STEPS, *PEOPLE.favoured_steps, "renew_people", "steal_delivered_key", "scheduled_rotate"),
+    subject="staff",
+    omitted_fleet_choices=("post_quantum",),
+)
+
 #: The histories of one run take these in turn.
 CYCLE = (
     SCRATCH,
@@ -222,6 +231,7 @@ CYCLE = (
     PRIVATE_CA,
     OFFLINE_ROOT,
     PEOPLE,
+    PEOPLE_WITH_PRIVATE_CA,
 )
 
 

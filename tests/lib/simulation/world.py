@@ -137,6 +137,8 @@ class World:
         unreachable = {host.name for host in self.list_all_hosts() if not host.is_reachable}
         if self.staff:
             hosts[STATION].update(self.staff.build_variables())
+            if self.staff.has_private_ca:
+                hosts[STATION]["keyops_issuer"] = self.mesh.intermediate.build_issuer(days=90)
         for name, host in self.stale_entries.items():
             hosts[name] = host.build_variables()
             hosts[name]["ansible_host"] = hosts[host.name]["ansible_host"] = host.name

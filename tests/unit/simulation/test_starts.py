@@ -8,7 +8,7 @@ import random
 
 import pytest
 from simulation import history, pki, starts
-from simulation.checks import serving
+from simulation.checks import mesh_views, serving
 from simulation.choices import Choices
 from simulation.player.runs import Run
 from simulation.steps import STEPS
@@ -32,6 +32,16 @@ def test_shared_keys_are_provisioned_on_both_hosts(simulation):
     assert simulation.last.is_success_of("provision")
     for name in ("mail", "www"):
         assert _find_key(simulation, "host1", name) is _find_key(simulation, "host2", name)
+
+
+@pytest.mark.system
+def test_the_private_ca_has_certified_the_people(simulation):
+    _prepare(simulation, starts.PEOPLE_WITH_PRIVATE_CA)
+
+    assert simulation.last.is_success_of("people")
+    assert len(simulation.ledger.people_chains) == 4
+    for chain in simulation.ledger.people_chains.values():
+        assert mesh_views.find_error(simulation.last, simulation.state, simulation.world.mesh.members[0], chain) is None
 
 
 def test_lost_quorum_cannot_decrypt_an_archived_key(simulation):
@@ -166,8 +176,8 @@ def test_all_favoured_steps_exist():
 
 
 @pytest.mark.parametrize("first", ["4711", "4711.5", "any.text"])
-def test_sixteen_histories_have_every_start(first):
-    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, 16)}
+def test_seventeen_histories_have_every_start(first):
+    taken = {starts.get_start(seed) for seed in starts.list_seeds(first, 17)}
 
     assert taken == set(starts.CYCLE)
 

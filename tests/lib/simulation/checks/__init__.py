@@ -25,6 +25,7 @@ from simulation.checks import (
     mesh,
     mesh_revocations,
     messages,
+    people_cas,
     policy,
     post_quantum,
     remedies,
@@ -119,12 +120,16 @@ ALL = (
     mesh_revocations.check_theft_reaches_members,
     mesh_revocations.check_revoked_peers_stay_rejected,
     mesh_revocations.check_crls_of_one_name_agree,
+    people_cas.check_crls_are_current,
+    people_cas.check_members_keep_accepting_people,
+    people_cas.check_members_reject_revoked_people,
     mesh.check_trust_files,
     mesh.check_offline_root_is_not_missed,
     remedies.check_each_failure_has_a_remedy,
 )
 #: A controller with a wrong clock cannot know what is due, and so cannot keep these. clocks.py has what it must keep.
 NEED_TRUE_TIME = (
+    people_cas.check_crls_are_current,
     serving.check_services_after_rotation,
     certificate_status.check_status_of_certificates,
     sharing.check_split_addresses,

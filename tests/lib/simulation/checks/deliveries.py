@@ -47,7 +47,7 @@ def is_usable(state: State, certificate: x509.Certificate, until: datetime.datet
     """Return whether a certificate lasts until a time, is not revoked, and its key is not ended or given up."""
     key_id = pki.compute_key_id(certificate.public_key())
     is_ended = state.vault.has(f"freezes/ban/{key_id}") or state.vault.has(f"freezes/departed/{key_id}")
-    is_revoked = certificate.serial_number in state.ever_revoked
+    is_revoked = certificate.serial_number in state.ever_revoked | state.below_banned_cas
     return certificate.not_valid_after_utc > until and not (is_ended or is_revoked or state.vault.is_given_up(key_id))
 
 

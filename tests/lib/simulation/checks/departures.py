@@ -25,7 +25,7 @@ def check_departure(step: Transition) -> Iterator[str]:
             if key_owner == owner and _is_for_server(key.certificates[serial]) and _is_installed(step, serial):
                 require(not was_revoked_by_run(step, serial), "4: departure", f"it has revoked the server's {key.name}")
             elif key_owner == owner and key.certificates[serial].not_valid_after_utc > step.world.clock.now():
-                require(serial in step.after.revoked, "4: departure", f"a certificate of {key.name} is still valid")
+                require(step.after.is_revoked(serial), "4: departure", f"a certificate of {key.name} is still valid")
                 yield "4: a former employee's certificate is revoked"
             elif (
                 key_owner not in (None, owner) and owner.encode() not in key.certificates[serial].tbs_certificate_bytes
@@ -54,6 +54,8 @@ def _is_installed(step: Transition, serial: int) -> bool:
 
 def was_revoked_by_run(step: Transition, serial: int) -> bool:
     """Return whether the run has revoked a certificate. Any CRL also publishes what an unfinished run has recorded."""
+    if serial in step.after.mesh_revoked.keys() - step.before.mesh_revoked.keys():
+        return (step.world.clock.now() - step.after.mesh_revoked[serial]).total_seconds() < 30
     if serial not in step.after.revoked - step.before.ever_revoked:
         return False
     return (step.world.clock.now() - step.world.authority.read_revocation_time(serial)).total_seconds() < 30

@@ -33,7 +33,7 @@ def check_compromise(step: Transition) -> Iterator[str]:
             if pki.is_self_issued(key.certificates[serial]):
                 yield "4: a stolen self-signed key is out of service"
             elif key.certificates[serial].not_valid_after_utc > now:
-                require(serial in step.after.revoked, "4: not revoked", f"a certificate of {key.name} is still valid")
+                require(step.after.is_revoked(serial), "4: not revoked", f"a certificate of {key.name} is still valid")
                 yield "4: a stolen key's certificate is revoked"
 
 

@@ -28,7 +28,7 @@ _TIERS = ("member", "intermediate", "root")
 
 
 def check_thieves_are_rejected(step: Transition) -> Iterator[str]:
-    """Require that the members reject every chain that was ever served, and that has a stolen key."""
+    """Require that the members reject every chain that was ever served or delivered, and that has a stolen key."""
     if not step.world.mesh or not step.is_success_of("compromise", "rotate") or step.run.limit:
         return
     stolen = step.ledger.told.stolen.union(key.key_id for key in step.list_reported_keys())
@@ -49,7 +49,7 @@ def check_theft_reaches_members(step: Transition) -> Iterator[str]:
     for chain in _list_unexpired_chains(step):
         keys = list_keys(step, chain)
         for tier, key, issuer in zip(_TIERS, keys, [*keys[1:], keys[-1]]):
-            if key not in reported or not _can_sign(step, step.before, issuer):
+            if key not in reported or not can_sign(step, step.before, issuer):
                 continue
             if _awaits_replacement(step, key):
                 require(not step.outcome.succeeded, "mesh: theft ignored in silence", key.name)
@@ -113,7 +113,7 @@ def check_crls_of_one_name_agree(step: Transition) -> Iterator[str]:
             continue
         crls = read_crls(step.after.files[path])
         for crl in crls:
-            if _can_sign(step, step.after, step.ledger.find_issuer(crl)):
+            if can_sign(step, step.after, step.ledger.find_issuer(crl)):
                 yield from _require_revocations(step, crl, _list_serials(crls), f"a CRL on {member.name}")
 
 
@@ -135,7 +135,7 @@ def _require_revocations(
             yield f"mesh: a CRL lists a revocation by {revoker}"
 
 
-def _can_sign(step: Transition, state: State, key: Key) -> bool:
+def can_sign(step: Transition, state: State, key: Key) -> bool:
     """Return whether a CA's key, current or former, is on a host that declares it and answers, and is not banned."""
     hosts = [copy.host for copy in state.copies if copy.key is key and _is_declared(copy)]
     return any(host.is_reachable for host in hosts) and not state.vault.has(f"freezes/ban/{key.key_id}")
@@ -147,7 +147,7 @@ def _is_declared(copy: Copy) -> bool:
 
 def _list_unexpired_chains(step: Transition) -> list[bytes]:
     now = step.world.clock.now()
-    chains = step.ledger.mesh_chains
+    chains = [*step.ledger.mesh_chains, *step.ledger.people_chains.values()]
     return [chain for chain in chains if now <= x509.load_pem_x509_certificate(chain).not_valid_after_utc]
 
 

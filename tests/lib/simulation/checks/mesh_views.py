@@ -28,7 +28,8 @@ def find_error(step: Transition, state: State, server: Host, chain: bytes) -> st
     """Return why a member's service rejects a chain now, or None."""
     roots = read_loaded(state, server, "ca_file")
     crls = read_loaded(state, server, "crl_file")
-    return chain_verifier.find_error(chain, roots, crls, step.world.clock.now())
+    purpose = "any" if chain in step.ledger.people_chains.values() else "sslclient"
+    return chain_verifier.find_error(chain, roots, crls, step.world.clock.now(), purpose)
 
 
 def get_key(step: Transition, certificate: x509.Certificate) -> Key:

@@ -100,6 +100,7 @@ def _require_revoked(step: Transition, key_id: str, cause: str) -> None:
     key = step.ledger.keys[key_id]
     for serial, certificate in key.certificates.items():
         is_ended = serial in step.after.ever_revoked or certificate.not_valid_after_utc <= step.world.clock.now()
+        is_ended |= serial in step.after.below_banned_cas
         require(is_ended, "people: not revoked", f"{cause}, and a certificate of {key.name} is still valid")
 
 

@@ -186,6 +186,9 @@ def replace_mesh_ca(simulation: Simulation, choices: Choices) -> None:
         simulation.run(Run("rotate"), manner)
         if simulation.last.is_success_of("rotate") and not simulation.unfinished:
             _count(simulation, ca, "replaced")
+            if simulation.world.staff and simulation.world.staff.has_private_ca:
+                simulation.run(Run("people"))
+                return  # their certificates still need the first CA
             mesh.drop_unused_cas()
             simulation.run(Run("provision"))
 

@@ -70,10 +70,12 @@ def add_station(simulation: Simulation, choices: Choices) -> None:
     has_plaintext_pages = choices.flag("plaintext", 0.2)
     has_share = choices.flag("share", 0.3)
     is_waiting = choices.flag("waiting", 0.2)
+    has_private_ca = bool(world.mesh) and choices.flag("private_ca", 0.7)
 
     staff = world.add_staff()
     staff.is_spreadsheet = is_spreadsheet
     staff.has_plaintext_pages = has_plaintext_pages
+    staff.has_private_ca = has_private_ca
     if has_share:
         staff.use_share()
     staff.hire()
