@@ -57,7 +57,7 @@ class CertificateInUse:
 
     Attributes:
         holder: The host, the person's ID or the export's owner.
-        cas: Its CAs, its expiry, and the host that has it or has delivered it.
+        cas: Its CAs, its validity, and the host that has it or has delivered it.
         is_usable: False for a banned, revoked or replaced one that a host still has.
         sample: For a delivered one, the DER of the latest that its host has delivered from the same CA, if known.
     """
@@ -65,7 +65,6 @@ class CertificateInUse:
     holder: str
     key_id: str
     digest: str
-    not_before: str
     cas: CaUse
     is_usable: bool = True
     sample: bytes = field(default=b"", repr=False)
@@ -80,7 +79,7 @@ def list_on_hosts(keys_by_host: Mapping[str, ObservedKeys], noted: NotedStates) 
             state = noted.find_state(host, observed)
             if found and not found.is_self_signed and state != WITHDRAWN:
                 cas = _describe_cas(host, found)
-                in_use.append(CertificateInUse(host, found.key_id, found.digest, found.not_before, cas, not state))
+                in_use.append(CertificateInUse(host, found.key_id, found.digest, cas, not state))
     return in_use
 
 
@@ -140,7 +139,7 @@ class DeliveredCas:
         missing = [item for item in valid if not note.covers(item.cas.host, item.cas.ca_id, item.cas.not_after)]
         if playbook in note.indexed and not missing:
             return
-        uses = [item.cas for item in _select_latest(_add_cas(self._vault, missing))]
+        uses = list(dict.fromkeys(item.cas for item in _add_cas(self._vault, missing)))
         if not self._check_mode:
             delivered_cas.add(self._vault, uses, [playbook])
         self._note = delivered_cas.Note([*note.uses, *uses], note.indexed | {playbook})
@@ -165,25 +164,45 @@ def record_export(vault: Vault, host: str, key_ids: Collection[str]) -> None:
         not_before = found.description["not_before"]
         not_after = found.description["not_after"]
         if not_before and not_after:
-            cas = CaUse(host, "", Leaf(found.der).ca_id, (), is_chain_known=False, not_after=not_after)
-            stored.append(CertificateInUse(host, found.key_id, found.digest, not_before, cas))
+            cas = CaUse(
+                host, "", Leaf(found.der).ca_id, (), is_chain_known=False, not_before=not_before, not_after=not_after
+            )
+            stored.append(CertificateInUse(host, found.key_id, found.digest, cas))
     uses = [item.cas for item in _add_cas(vault, _select_unexpired(stored))]
     if uses:
         delivered_cas.add(vault, uses)
 
 
 def _describe_cas(host: str, found: Certificate) -> CaUse:
-    return CaUse(host, found.issuer, found.ca_id, found.chain, is_chain_known=True, not_after=found.not_after)
+    return CaUse(
+        host,
+        found.issuer,
+        found.ca_id,
+        found.chain,
+        is_chain_known=True,
+        not_before=found.not_before,
+        not_after=found.not_after,
+    )
 
 
 def _describe_key(person: Person, key: DeliveredKey) -> CertificateInUse:
-    cas = CaUse(person.station, "", key.ca_id, (), is_chain_known=False, not_after=key.not_after)
-    return CertificateInUse(person.id, key.key_id, key.digest, key.not_before, cas)
+    cas = CaUse(
+        person.station, "", key.ca_id, (), is_chain_known=False, not_before=key.not_before, not_after=key.not_after
+    )
+    return CertificateInUse(person.id, key.key_id, key.digest, cas)
 
 
 def _describe_export(export: ExportedCertificate) -> CertificateInUse:
-    cas = CaUse(export.host, "", export.leaf.ca_id, (), is_chain_known=False, not_after=export.not_after)
-    return CertificateInUse(export.owner, export.key_id, export.leaf.digest, export.not_before, cas)
+    cas = CaUse(
+        export.host,
+        "",
+        export.leaf.ca_id,
+        (),
+        is_chain_known=False,
+        not_before=export.not_before,
+        not_after=export.not_after,
+    )
+    return CertificateInUse(export.owner, export.key_id, export.leaf.digest, cas)
 
 
 def _select_unexpired(delivered: Iterable[CertificateInUse]) -> list[CertificateInUse]:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import delivered_cas, person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Delivery, Person
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -63,9 +63,21 @@ def read(vault: Vault, further_ids: Iterable[str] = ()) -> People:
         by_id,
         departed=standing.find_departed_owners(vault, {*by_id, *further_ids}),
         banned=standing.find_banned(vault, [key.key_id for key in keys] + held_key_ids),
-        revoked=frozenset(key.key_id for key in revoked),
+        revoked=frozenset(key.key_id for key in [*revoked, *_list_with_invalid_chains(vault, keys)]),
         damaged=damaged,
     )
+
+
+def _list_with_invalid_chains(vault: Vault, keys: Sequence[DeliveredKey]) -> list[DeliveredKey]:
+    """Return the keys that were delivered with a banned or revoked CA in their chain, which their notes do not have."""
+    uses = delivered_cas.read(vault).uses if keys else ()
+    cas = certificate_standing.read_cas(vault, [use.ca_id for use in uses], [use.chain for use in uses])
+    invalid = []
+    for key in keys:
+        candidates = [use for use in uses if use.may_include(key.ca_id, key.not_before, key.not_after)]
+        if candidates and all(cas.invalidates(use.ca_id, use.chain) for use in candidates):
+            invalid.append(key)
+    return invalid
 
 
 def list_open_deliveries(vault: Vault, stations: Collection[str]) -> tuple[list[tuple[Person, Delivery]], list[str]]:

@@ -182,7 +182,7 @@ def describe_cas(vault: Vault, certificates: Iterable[CertificateInUse]) -> list
     by_ca: dict[tuple[str, str], list[InstalledCertificate]] = {}
     for certificate in certificates:
         cas = certificate.cas
-        period = InstalledCertificate(times.parse(certificate.not_before), times.parse(cas.not_after), None)
+        period = InstalledCertificate(times.parse(cas.not_before), times.parse(cas.not_after), None)
         by_ca.setdefault((cas.issuer, cas.ca_id), []).append(period)
     dates_by_id = observed_cas.read_all(vault, {ca_id for _name, ca_id in by_ca if ca_id})
     mounts_by_id = {}

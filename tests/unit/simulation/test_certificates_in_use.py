@@ -157,6 +157,20 @@ def test_an_export_notes_its_ca_although_no_run_has_recorded_the_item(fleet, clo
     assert has_fresh_crl(fleet, "ca1")
 
 
+def test_a_chain_to_a_stolen_root_is_replaced_once_although_its_intermediate_stays(fleet, clock):
+    deliver(fleet, "people")
+    clock.advance(days=1)
+    stolen = shutil.copy(fleet.root["certificate"], fleet.directory)
+    fleet.run("compromise", keyops_compromised_certificate=stolen, keyops_reason="theft")
+    fleet.run("rotate")
+    earlier = set(fleet.directory.glob("web2/state/people/files/*"))
+
+    fleet.run("people")
+
+    assert len(set(fleet.directory.glob("web2/state/people/files/*")) - earlier) == 1
+    assert not fleet.run("people").changed
+
+
 def test_members_get_the_crl_of_an_issuer_that_only_an_entry_for_people_names(fleet):
     station = fleet.hosts["web2"]
     station["keyops_people_keys"][0]["issuer"] = station.pop("keyops_issuer")

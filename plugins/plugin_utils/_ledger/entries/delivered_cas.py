@@ -22,7 +22,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 
 _JOURNAL = "delivered"
 _INDEXED = "indexed"
-_FIELDS = {"host": str, "issuer": str, "ca_id": str, "chain": list, "is_chain_known": bool, "not_after": str}
+_FIELDS = {
+    **dict.fromkeys(("host", "issuer", "ca_id", "not_before", "not_after"), str),
+    "chain": list,
+    "is_chain_known": bool,
+}
 
 
 @dataclass(frozen=True)
@@ -33,7 +37,7 @@ class CaUse:
         issuer: The CA's name, or empty.
         ca_id: The authority key identifier in hexadecimal, or empty.
         is_chain_known: If false, any CA may be above the issuer.
-        not_after: When the last of these certificates expires.
+        not_before, not_after: The period that includes the validity of all these certificates.
     """
 
     host: str
@@ -41,6 +45,7 @@ class CaUse:
     ca_id: str
     chain: Chain
     is_chain_known: bool
+    not_before: str
     not_after: str
 
     @property
@@ -52,6 +57,10 @@ class CaUse:
     def has_expired(self) -> bool:
         """Whether all these certificates have expired."""
         return times.parse(self.not_after) <= times.now()
+
+    def may_include(self, ca_id: str, not_before: str, not_after: str) -> bool:
+        """Return whether a certificate with this issuer and validity may be one of these."""
+        return ca_id == self.ca_id and self.not_before <= not_before and not_after <= self.not_after
 
 
 @dataclass(frozen=True)
@@ -79,7 +88,8 @@ def add(vault: Vault, uses: Sequence[CaUse], indexed: Iterable[str] = ()) -> Non
         entries: dict[str, Mapping[str, Any]] = {}
         for use in sorted([*note.uses, *uses], key=lambda use: use.not_after):
             members = {**asdict(use), "chain": [asdict(link) for link in use.chain]}
-            name = canonical.hash_bytes(canonical.dumps({**members, "not_after": ""}))
+            name = canonical.hash_bytes(canonical.dumps({**members, "not_before": "", "not_after": ""}))
+            members["not_before"] = min(use.not_before, entries.get(name, members)["not_before"])
             entries[name] = members
         playbooks = note.indexed.union(indexed)
         if playbooks:
