@@ -44,7 +44,7 @@ def find(vault: Vault, known: KnownKeys, key_ids: Collection[str], hosts: Collec
     movements = known.movements
     copies: set[Copy] = set()
     for host in hosts:
-        copies.update(Copy(host, "", key_id) for key_id in movements[host].recovered.intersection(key_ids))
+        copies.update(Copy(host, "", key_id) for key_id in movements[host].recovered_copies.keys() & key_ids)
 
     for host, expected in known.expected.items():
         for location, key_id in expected.items():

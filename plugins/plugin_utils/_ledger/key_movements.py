@@ -10,7 +10,7 @@ The whole log is read, and its signatures are not verified.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
@@ -41,12 +41,14 @@ class Movements:
         erased: A removal or a rotation has ever erased them there.
         removed: They were removed while it was not retired, and were not recovered afterwards.
         removed_in_retirement: They were removed while it was retired.
+        recovered_copies: By key ID, how many recovered copies it may still have; at least one.
     """
 
     recovered: frozenset[str]
     erased: frozenset[str]
     removed: frozenset[str]
     removed_in_retirement: frozenset[str]
+    recovered_copies: Mapping[str, int]
 
 
 @dataclass(frozen=True)
@@ -101,7 +103,7 @@ def find_delivered(vault: Vault) -> set[str]:
     return delivered
 
 
-def _trace(host: str, events: Iterable[Event]) -> Movements:
+def _trace(host: str, events: Sequence[Event]) -> Movements:
     """Return the result of a host's own events and of its retirements, oldest first."""
     recovered: set[str] = set()
     erased: set[str] = set()
@@ -123,7 +125,27 @@ def _trace(host: str, events: Iterable[Event]) -> Movements:
         elif event.action == "recover":
             recovered |= _select_keys(event)
             removed -= _select_keys(event)
-    return Movements(frozenset(recovered), frozenset(erased), frozenset(removed), frozenset(removed_in_retirement))
+    copies = _count_recovered_copies(events)
+    return Movements(
+        frozenset(recovered), frozenset(erased), frozenset(removed), frozenset(removed_in_retirement), copies
+    )
+
+
+def _count_recovered_copies(events: Iterable[Event]) -> dict[str, int]:
+    """Count one copy for each recovery request, which an interrupted run may log twice, until that copy is removed.
+
+    A recovery's event has no location. So a removal counts only if the file is named after its key ID, as it is after a
+    recovery into a directory. Any other file may be the original.
+    """
+    requests: dict[str, list[str]] = {}
+    for event in events:
+        for key_id, detail in event.keys:
+            is_copy_removed = detail.startswith("removed: ") and detail.endswith(f"/{key_id}.key")
+            if event.action == "recover" and event.detail not in requests.get(key_id, ()):
+                requests.setdefault(key_id, []).append(event.detail)
+            elif event.action == "provision" and is_copy_removed and requests.get(key_id):
+                requests[key_id].pop()
+    return {key_id: len(remaining) for key_id, remaining in requests.items() if remaining}
 
 
 def _reports_state(event: Event, host: str, state: str) -> bool:

@@ -16,6 +16,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.remaining_copies import Copy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unexpired_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, departures
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
@@ -105,6 +106,17 @@ def _record_departures(run: PeopleRun) -> None:
             _record_departure(run, person, known)
 
 
+def _is_in_work_directory(run: PeopleRun, copy: Copy, known: KnownKeys) -> bool:
+    """Return whether a copy belongs to a delivery, so that this run removes it."""
+    station = run.observed.station
+    if copy.host != run.host.name:
+        return False
+    if copy.location:
+        return copy.location.startswith(f"{station['work_directory']}/")
+    in_deliveries = sum(copy.key_id in work["keys"].values() for work in station["work"].values())
+    return in_deliveries >= known.movements[copy.host].recovered_copies[copy.key_id]
+
+
 def _record_departure(run: PeopleRun, person: Person, known: KnownKeys) -> None:
     departure = _build_departure(run, person, f"the list has the date {person.left}")
     try:
@@ -114,10 +126,8 @@ def _record_departure(run: PeopleRun, person: Person, known: KnownKeys) -> None:
         return
 
     run.warnings += [f"{person.id} has left: {step}" for step in outcome.manual_steps]
-    work_directory = run.observed.station["work_directory"]
     for copy in outcome.copies:
-        is_removed_by_run = copy.host == run.host.name and copy.location.startswith(f"{work_directory}/")
-        if not is_removed_by_run:
+        if not _is_in_work_directory(run, copy, known):
             remedy = "Give it an item with state: absent, and run provision"
             run.warnings.append(f"{person.id} has left, but {copy.describe()} may still exist. {remedy}")
     texts = [*outcome.revoked.to_revoke, *outcome.revoked.to_confirm]

@@ -251,6 +251,23 @@ def test_any_run_writes_a_history_whose_keys_are_recovered(staff_site, monkeypat
 
 
 @pytest.mark.system
+@pytest.mark.parametrize("is_packed", [True, False])
+def test_a_departure_does_not_warn_of_the_keys_of_a_history(staff_site, monkeypatch, is_packed):
+    person = staff_site.supply()
+    order = staff_site.order(person, "new_device")
+    _succeed(staff_site, **order)
+    staff_site.approve()
+    with monkeypatch.context() as patches:
+        if not is_packed:
+            patches.setattr(packing, "pack", _fail_with_full_disk)
+        assert staff_site.run(**order).succeeded == is_packed
+    person.left = _yesterday(staff_site)
+
+    assert "may still exist" not in _succeed(staff_site).screen
+    assert not staff_site.simulation.state.copies
+
+
+@pytest.mark.system
 def test_check_mode_predicts_no_change_while_a_history_waits_for_the_agents(staff_site):
     order = staff_site.order(staff_site.supply(), "new_device")
     _succeed(staff_site, **order)

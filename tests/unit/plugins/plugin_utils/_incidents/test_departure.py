@@ -394,8 +394,15 @@ def test_after_the_guides_steps_each_of_her_keys_is_gone_or_named(station, on_to
     station.run("provision")
     station.host.items.clear()
     assert [one.path for one in station.simulation.state.copies] == [str(copy)]
-    assert not re.search(r"host1:\S+ \(key", station.leave().screen.partition("May still be on hosts")[2])
+    report = station.leave().screen.partition("May still be on hosts")[2]
+    assert not re.search(r"host1:\S+ \(key", report)
+    assert f"wherever it was recovered to (key {first})" in report
     assert "KL048" in station.run("audit", succeeds=False, keyops_audit_fail_at="medium").output
+
+    station.host.items["copy"] = {"key": str(copy), "state": "absent"}
+    station.run("provision")
+    station.host.items.clear()
+    assert "May still be on hosts" not in station.leave().screen
 
 
 @pytest.mark.full
