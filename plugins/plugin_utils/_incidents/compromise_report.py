@@ -28,6 +28,10 @@ CHECK_BY_HAND = (
     "Look at what was not checked. If a file there holds a stolen key, find out what uses it, then replace or "
     "delete it."
 )
+DECIDE_OLD_HSM_KEYS = (
+    "Add the old keys on the shared HSM to keyops_compromised_keys, or to keyops_spared_keys if the HSM's log shows "
+    "that the host did not use them."
+)
 #: The headings of the sections that may have a line for every host of the inventory.
 FAILURES = "Failures"
 NOT_REACHED = "Hosts not reached"

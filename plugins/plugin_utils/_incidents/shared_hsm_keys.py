@@ -12,11 +12,12 @@ That a host uses a key is only its word. The key counts as the host's if, in add
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, can_be_shared
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, proven_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, proven_keys, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -43,3 +44,30 @@ def find(
         if all(shared_key in read_shared_keys(owner) for owner in owners):  # 2
             found[proof.key_id] = shared_key
     return found
+
+
+def find_old_keys(
+    vault: Vault, host: str, searches: Mapping[str, HostSurvey], read_shared_keys: ReadSharedKeys
+) -> dict[str, str]:
+    """Return, by key ID, the HSM of each predecessor of a host's shared keys that is not banned, and may still exist.
+
+    The host's PIN can use them, even if it joined after their rotation. Only claims show them, which ban nothing.
+    Not every destruction is logged, so a key counts as gone only if a search of its HSM has not found it.
+    """
+    declared = [key for key in read_shared_keys(host) if isinstance(key, SharedKey)]
+    if not declared:
+        return {}
+    found: set[str] = set()
+    for search in searches.values():
+        found.update(key.key_id for key in search.keys if can_be_shared(key.path))
+
+    hsms: dict[str, str] = {}
+    for shared_key in declared:
+        replacements = holders.list_hsm_replacements(vault, shared_key.hsm, shared_key.identity)
+        key_ids = {replacement.key_id for replacement in replacements}
+        is_searched = any(replacement.successor in found for replacement in replacements)
+        if is_searched:
+            key_ids &= found
+        unbanned = key_ids - standing.find_banned(vault, key_ids)
+        hsms.update(dict.fromkeys(sorted(unbanned), shared_key.hsm))
+    return hsms

@@ -24,7 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import a
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, can_be_shared
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import shared_key_hosts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, shared_key_hosts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import (
     Replacement,
 )
@@ -133,6 +133,14 @@ def list_past_users(evidence: KeyEvidence) -> frozenset[str]:
 def list_hsm_hosts(vault: Vault, hsm: str, identity: str) -> frozenset[str]:
     """Return the hosts that have ever claimed a key with this identity on a shared HSM, whatever their state."""
     return shared_key_hosts.read(vault, hsm, identity)
+
+
+def list_hsm_replacements(vault: Vault, hsm: str, identity: str) -> list[Replacement]:
+    """Return the claims that a rotation has replaced a key with this identity on a shared HSM."""
+    replacements = []
+    for host in sorted(list_hsm_hosts(vault, hsm, identity)):
+        replacements += key_notes.read_replacements(vault, (), host)
+    return [replacement for replacement in replacements if _identify(replacement.location) == identity]
 
 
 def find_token_users(evidence: KeyEvidence, inventory_hosts: Collection[str]) -> dict[str, frozenset[str]]:

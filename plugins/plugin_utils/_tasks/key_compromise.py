@@ -118,7 +118,7 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
     disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
     if params["found"] is not None:
         remaining_steps += disks.steps
-    lines = _write_report(task, survey, key_ids, copies, revoked, disks, remaining_steps)
+    lines = _write_report(task, survey, key_ids, searches, copies, revoked, disks, remaining_steps)
     devices = stolen_disk_keys.list_devices(survey, key_ids)
     return {
         "changed": changed or bool(revoked.newly_revoked),
@@ -388,6 +388,20 @@ def _list_undecided_keys(task: ControllerTask[protocol.Options], survey: Survey,
     return sorted(claimed - standing.find_banned(task.vault, claimed))
 
 
+def _describe_old_hsm_keys(
+    task: ControllerTask[protocol.Options], searches: Mapping[str, HostSurvey], undecided: Collection[str]
+) -> list[str]:
+    """Return a line for each other key that the compromised host could use, unless the operator has spared it."""
+    host = task.params["host"]
+    if not host:
+        return []
+    hsms = shared_hsm_keys.find_old_keys(task.vault, host, searches, task.read_shared_keys)
+    if not hsms or standing.read_host(task.vault, host).is_rebuilt:
+        return []
+    omitted = {*undecided, *task.params["spared"]}
+    return [f"{key_id} on {hsm}" for key_id, hsm in hsms.items() if key_id not in omitted]
+
+
 def _find_unknown_key_ids(
     task: ControllerTask[protocol.Options],
     survey: Survey,
@@ -542,6 +556,7 @@ def _write_report(
     task: ControllerTask[protocol.Options],
     survey: Survey,
     key_ids: set[str],
+    searches: Mapping[str, HostSurvey],
     copies: FleetCopies,
     revoked: revocations.RevocationStatus,
     disks: stolen_disk_keys.DiskOutcome,
@@ -568,6 +583,7 @@ def _write_report(
             replaced.append(description)
 
     undecided = _list_undecided_keys(task, survey, key_ids)
+    old_hsm_keys = _describe_old_hsm_keys(task, searches, undecided)
     failures = [f"{name}: {failure}" for name, failure in failure_by_host.items()]
     left_out = _find_left_out(task, copies)
     tried = {name: on_host for name, on_host in copies.items() if name not in left_out}
@@ -577,6 +593,7 @@ def _write_report(
     sections: list[compromise_report.Section] = [
         ("Would be banned" if check_mode else "Banned", sorted(key_ids)),
         (f"NOT banned: {host} used them, but the vault does not record them as its keys", undecided),
+        (f"NOT banned: old keys on a shared HSM that {host} could use", old_hsm_keys),
     ]
     if host:
         sections.append(("WARNING", host_keys.warn_if_no_keys_known(task.vault, host, key_ids)))
@@ -602,6 +619,8 @@ def _write_report(
     )
     manual_steps += compromise_report.list_steps_for_trust(revoked)
     manual_steps += _list_steps_for_requests(task, key_ids, {rotation.host for rotation in rotations}, copies)
+    if old_hsm_keys:
+        manual_steps.append(compromise_report.DECIDE_OLD_HSM_KEYS)
     if unchecked and not remaining_steps:
         manual_steps.append(compromise_report.CHECK_BY_HAND)
     return _finish_report(task, sections, remaining_steps + manual_steps)

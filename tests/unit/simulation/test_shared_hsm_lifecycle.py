@@ -676,6 +676,27 @@ def test_compromised_host_has_the_key_of_another_only_if_both_declare_it(simulat
 
 
 @pytest.mark.system
+@pytest.mark.parametrize("is_kept", [True, False])
+def test_compromise_names_the_old_key_that_a_late_sharer_could_use(simulation, is_kept):
+    cluster = Cluster(simulation, size=1)
+    options = {"old_keys": "keep", "sealed": False} if is_kept else {}
+    cluster.set_options(**options)
+    old_id = cluster.provision()
+    cluster.run("rotate", keyops_rotate_key_ids=[old_id])
+    cluster.add_host()
+    cluster.set_options(**options)
+    stolen = {"keyops_compromised_host": "host2", "keyops_reason": "stolen"}
+
+    screen = cluster.play("compromise", **stolen).screen
+    assert (old_id in screen.partition("that host2 could use")[2]) == is_kept
+    if is_kept:
+        assert old_id in cluster.play("compromise", "localhost", **stolen).screen.partition("that host2 could use")[2]
+        for decision in ("keyops_spared_keys", "keyops_compromised_keys"):
+            screen = cluster.play("compromise", **stolen, **{decision: [old_id]}).screen
+            assert "Left to do" in screen and "could use" not in screen
+
+
+@pytest.mark.system
 def test_uncertified_key_of_a_compromised_sharer_awaits_a_decision(simulation):
     cluster = Cluster(simulation)
     item = cluster.hosts[1].items[cluster.name]
