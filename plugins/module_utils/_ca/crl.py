@@ -81,6 +81,10 @@ class Crl:
             return None
         return times.format_time(get_utc_time(self._current, "next_update"))
 
+    def read_pem(self) -> str:
+        """Return the content of the CRL's file."""
+        return safe_files.read_file(self.path, _MAX_SIZE).decode()
+
     def check_complete(self, revocations: Mapping[str, Revocation]) -> None:
         """Raise StateError if the CRL lists a serial number that is missing from the CA's recorded ``revocations``."""
         lost = sorted(self._entries.keys() - revocations.keys())

@@ -8,6 +8,8 @@
 3. Earlier CRLs are imported before the first CRL, and whenever the records lack a noted revocation.
 4. If they still lack one, the CRL is withheld. New revocations are recorded nevertheless, so that lost ones can be
    repeated one by one.
+5. A CRL that lists an earlier run's revocation for the first time is reported, because that run may have been killed
+   before it told the vault.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import re
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import Notes
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import LateRevocations, Notes
 
 try:
     from cryptography import x509
@@ -63,6 +65,7 @@ class CrlUpdate:
         revocations: By serial number, including those that are not recorded yet.
         is_due: Whether a new CRL is needed.
         refusal: Why the due CRL is withheld, or None.
+        late_revocations: After ``apply``, the extra result of that name.
     """
 
     def __init__(
@@ -78,6 +81,8 @@ class CrlUpdate:
         self.is_due = False
         self.refusal: str | None = None
         self.warnings: list[str] = []
+        self.late_revocations: list[LateRevocations] = []
+        self._added_serials: set[str] = set()
         self._changed_serials: set[str] = set()
         self._imported_number = 0
         self._new_notes_digest = ""
@@ -89,6 +94,7 @@ class CrlUpdate:
         """Merge revocations with the known ones, and return how many of them change something."""
         count = 0
         for revocation in revocations:
+            self._added_serials.add(revocation.serial)
             previous = self.revocations.get(revocation.serial)
             merged = previous.merge(revocation) if previous else revocation
             if merged != previous:
@@ -129,10 +135,23 @@ class CrlUpdate:
         if self.refusal:
             return
         if self.is_due:
+            unlisted = self.crl.find_unlisted(self.revocations)
             self.crl.write(self.revocations, key, self._imported_number)
+            self._report_late([entry for entry in unlisted if entry.serial not in self._added_serials])  # 5
         self.crl.update_index(self.revocations)
         if self._new_notes_digest:
             self._records.mark_notes_compared(self._new_notes_digest)
+
+    def _report_late(self, revocations: Sequence[Revocation]) -> None:
+        if not revocations:
+            return
+        report = LateRevocations(
+            key_ids=sorted({revocation.key_id for revocation in revocations if revocation.key_id}),
+            serials=[revocation.serial for revocation in revocations],
+            certificate=self._ca.chain[0].public_bytes(Encoding.PEM).decode(),
+            crl=self.crl.read_pem(),
+        )
+        self.late_revocations.append(report)
 
     def _import_earlier_crls(self, noted: Iterable[x509.Certificate], check_mode: bool) -> None:
         """Add the entries of the CA's earlier CRLs, with the key IDs of the recorded and the noted certificates."""

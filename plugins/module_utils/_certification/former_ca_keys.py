@@ -277,7 +277,7 @@ class _Merger:
             elif row["state"] == "failed":
                 self._rows[index] = {**row, "problem": f"{_describe(former)}: {row['problem']}"}
                 self._error_class = outcome.relay
-        for name in ("serials", "started_records"):
+        for name in ("serials", "started_records", "late_revocations"):
             if outcome.extra.get(name):
                 self._extra[name] = self._extra.get(name, []) + outcome.extra[name]
 

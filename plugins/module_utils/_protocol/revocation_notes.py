@@ -26,3 +26,14 @@ class Notes(_Bans):
     certificates: list[str] | None
     #: Changes with each new note. Empty if there is none, or if the notes matter only for a due CRL.
     digest: str
+
+
+class LateRevocations(TypedDict):
+    """An item of a CA's extra result ``late_revocations``: a new CRL adds what an earlier run recorded."""
+
+    #: The IDs of the keys whose certificates those revocations concern.
+    key_ids: list[str]
+    serials: list[str]
+    #: The CA's certificate and the CRL, in PEM.
+    certificate: str
+    crl: str

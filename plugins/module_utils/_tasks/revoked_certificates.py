@@ -212,7 +212,7 @@ def _revoke(
     others: Sequence[CertificateAuthority],
     certificates: Sequence[x509.Certificate],
     warnings: list[str],
-) -> tuple[bool, list[Revocation], protocol.CrlResult]:
+) -> tuple[bool, list[Revocation], Mapping[str, object]]:
     """Record the revocations, issue a new CRL if one is due, and add to ``warnings``.
 
     Returns:
@@ -249,7 +249,10 @@ def _revoke(
         # A task that fails as a whole returns no warnings, and they may explain why a CRL was not imported.
         raise _CrlWithheld(". ".join([update.refusal, *update.warnings]))
     serials = [revocation.serial for revocation in unlisted]
-    return update.is_due, unlisted, {"crl": update.crl.path, "next_update": update.crl.next_update, "serials": serials}
+    result = protocol.CrlResult(crl=update.crl.path, next_update=update.crl.next_update, serials=serials)
+    if update.late_revocations:
+        return update.is_due, unlisted, {**result, "late_revocations": update.late_revocations}
+    return update.is_due, unlisted, result
 
 
 def _record_former_names(ca: CertificateAuthority, records: Records, certificates: Sequence[x509.Certificate]) -> None:

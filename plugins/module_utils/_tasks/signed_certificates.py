@@ -48,7 +48,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access impor
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signing
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import NOTES_NEEDED
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import (
+    NOTES_NEEDED,
+    LateRevocations,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 try:
@@ -100,6 +103,11 @@ class _Revocations:
         if self._update is None:
             return revocation_index.find_compromise_time(self._records, key_id)
         return self._compromise_times.get(key_id)
+
+    @property
+    def late(self) -> list[LateRevocations]:
+        """The report of the revocations that ``refresh_crl`` was the first to publish."""
+        return self._update.late_revocations if self._update else []
 
     def refresh_crl(self, key: Any) -> bool:
         """Sign a new CRL if one is due, update the index, and return whether the CRL has changed."""
@@ -172,6 +180,8 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
 
     if has_new_crl:
         extra["ca_dates"] = crl_dates.describe(ca, records)
+    if revocations.late:
+        extra["late_revocations"] = revocations.late
     if creation_warnings:
         extra["new_records"] = protocol.NewRecords(key_id=ca.key_id, warnings=creation_warnings)
         extra["started_records"] = [crl_dates.describe_new_records(ca, records)]

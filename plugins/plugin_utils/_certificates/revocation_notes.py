@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocat
     NOTES_NEEDED,
     Notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import lost_records
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import late_revocations, lost_records
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -79,11 +79,13 @@ def _read_former_key_ids(outcome: object) -> list[str]:
 def record_reply(vault: Vault | None, result: dict[str, Any], check_mode: bool) -> list[str]:
     """Move what a CA's result has about its records and dates to the vault, and return warnings."""
     warnings = lost_records.check(vault, result.pop("started_records", None), check_mode)
+    late = result.pop("late_revocations", None)
     all_dates = [result.pop("ca_dates", None)]
     former_dates = result.pop("former_dates", None)
     if isinstance(former_dates, list):
         all_dates += former_dates
     if not check_mode:
+        warnings += late_revocations.record(vault, late)
         for dates in all_dates:
             warnings += observed_cas.record(vault, dates)
     return warnings

@@ -111,6 +111,8 @@ def find_from_revoked_cas(vault: Vault, certificates: Iterable[CertificateT]) ->
 def find_revoked_in_incidents(vault: Vault, digests: Iterable[str]) -> set[str]:
     """Return those of the certificate digests whose revocation an incident has logged.
 
+    If it was killed before that, the run that publishes the revocation notes it instead (late_revocations.py).
+
     Only these notes bind a CA. So an incident must still revoke and log a certificate that counts as revoked for
     another cause. To decide whether a certificate may be used, call ``find_revoked``.
     """

@@ -23,6 +23,7 @@ from rotation.renewing import Roles
 
 from ansible_collections.keyops.lifecycle.plugins.filter.merged_revocations import merged_revocations
 from ansible_collections.keyops.lifecycle.plugins.filter.revocation_offers import revocation_offers
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
@@ -246,3 +247,33 @@ def test_the_same_notes_are_read_again_only_for_a_due_crl(site, monkeypatch):
 def test_a_missing_vault_is_not_taken_for_an_empty_one(site, monkeypatch):
     monkeypatch.setattr(story, "open_vault", lambda options, *_flags: open_vault(options, allow_missing=True))
     assert "there is no vault" in " ".join(site.refresh()["warnings"])
+
+
+def kill_compromise_before_its_crl(site):
+    site.provision("stolen")
+    with mock.patch.object(Crl, "write", side_effect=KeyboardInterrupt), pytest.raises(KeyboardInterrupt):
+        site.compromise("stolen")
+
+
+@pytest.mark.parametrize("publish", [Site.refresh, lambda site: site.provision("www")], ids=["refresh", "issuance"])
+def test_the_run_that_publishes_a_killed_runs_revocation_notes_it(site, publish):
+    kill_compromise_before_its_crl(site)
+    assert "an earlier run has revoked" in str(publish(site))
+    assert site.is_revoked("stolen")
+
+    shutil.rmtree(site.records)
+    with pytest.raises(HostFailed, match=WITHHELD):
+        site.refresh()
+
+
+def test_a_ca_cannot_have_the_certificate_of_another_noted(site, tmp_path):
+    kill_compromise_before_its_crl(site)
+    (revoked,) = site.records.glob("*/revoked")
+    other = authority(tmp_path / "other")
+    options = {"key": str(other.key), "certificate": str(other.certificate)}
+    crl = Path(site.controller.run("revoked_certificates", **options)["crl"])
+    shutil.copytree(revoked, crl.with_name("revoked"), dirs_exist_ok=True)
+
+    assert site.controller.run("revoked_certificates", **options)["serials"]
+    with open_vault({"backend": "sqlite", "path": str(site.scene.vault_path)}) as vault:
+        assert not certificate_standing.has_revocations(vault)

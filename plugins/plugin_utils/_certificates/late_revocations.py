@@ -1,0 +1,83 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Note the revocations that a killed run left in a CA's records, once another run has published them.
+
+Without a note, a CA that loses its records would sign a CRL that lacks them. The word of the CA's host is not enough:
+a certificate is noted only if the key that has issued it has also signed a CRL that lists it.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FormatError,
+    VaultError,
+    record_missing_library,
+)
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, x509_loading
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import LateRevocations
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+    unexpired_certificates,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+
+try:
+    from cryptography import x509
+except ImportError as error:
+    record_missing_library(error)
+
+_FIELDS = {"key_ids": list, "serials": list, "certificate": str, "crl": str}
+_MAX_NAMED = 5
+
+
+def record(vault: Vault | None, reported: object) -> list[str]:
+    """Note the known certificates of a CA's result ``late_revocations``, and return warnings."""
+    if vault is None or not isinstance(reported, list):
+        return []
+    warnings = []
+    for report in reported:
+        try:
+            warnings += _add_notes(vault, _find_listed(vault, report))
+        except VaultError as error:
+            warnings.append(f"The vault may lack revocations that a CA's new CRL lists: {error}")
+    return warnings
+
+
+def _find_listed(vault: Vault, report: LateRevocations) -> list[Certificate]:
+    """Return the vault's unexpired certificates whose revocation a report proves."""
+    with explain_malformed_reply("its CA's new CRL"), x509_loading.translate_errors():
+        canonical.check_fields(report, _FIELDS, "late_revocations")
+        key_ids = {check_digest(key_id) for key_id in report["key_ids"]}
+        ca_key = x509_loading.load_pem_certificate(report["certificate"]).public_key()
+        crl = x509.load_pem_x509_crl(report["crl"].encode())
+        if not certificate_signature.is_signed_by(crl, ca_key):
+            raise FormatError("the CRL is not signed by its CA")
+        serials = {f"{entry.serial_number:x}" for entry in crl}.intersection(map(str, report["serials"]))
+
+    listed = []
+    for known in unexpired_certificates.read(vault, KeyEvidence(vault, key_ids).archives, key_ids):
+        try:
+            certificate = x509_loading.load_certificate(known.der)
+        except FormatError:
+            continue  # a CA revokes only what it can parse
+        if f"{certificate.serial_number:x}" in serials and certificate_signature.is_signed_by(certificate, ca_key):
+            listed.append(known)
+    return listed
+
+
+def _add_notes(vault: Vault, certificates: list[Certificate]) -> list[str]:
+    """Note the revocations. Return a warning, because the killed run has not logged them."""
+    if not certificates:
+        return []
+    key_notes.add_certificates(vault, [KnownCertificate(known.key_id, "", known.der) for known in certificates])
+    key_notes.add_revocations(vault, {known.digest: "issuer" for known in certificates})
+    names = escape_controls(join_first([known.summary for known in certificates], _MAX_NAMED))
+    return [f"A CA's new CRL lists what an earlier run has revoked, but not published: {names}"]
