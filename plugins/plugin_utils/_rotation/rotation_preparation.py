@@ -29,6 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
     first_certificates,
@@ -77,6 +78,10 @@ def prepare(state: RotationState) -> None:
     state.prepared.update(keys)
     _correct_locations(state, planned)
     items = _concatenate([lists[key] for key in keys])
+    abandoned = _find_abandoned_successors(state, planned)
+    items["private_key"] = [
+        {**item, "lost": "replace"} if item["key"] in abandoned else item for item in items["private_key"]
+    ]
     old_items = state.items.list_outgoing_items(planned)
 
     last_module = [module for module in _STEPS_BY_MODULE if items[module]][-1]
@@ -207,6 +212,20 @@ def _correct_locations(state: RotationState, planned: Collection[PlannedKey]) ->
     elif moved:
         state.warnings += lost_keys.record_locations(state.host.vault, state.host.name, moved, expected)
         state.expected = None
+
+
+def _find_abandoned_successors(state: RotationState, planned: Collection[PlannedKey]) -> set[str]:
+    """Return the locations of the frozen successors that the operator has moved away, as their error asks.
+
+    They were never in use and cannot be recovered, so they are not reported as lost.
+    """
+    vault = state.host.vault
+    if vault is None:
+        return set()
+    vacant = [key.row["next"] for key in planned if key.row["next_key_id"] is None]
+    expected = lost_keys.find_expected_keys(vault, state.host.name, vacant, state.expected).in_task
+    frozen = freeze_standing.find_frozen(vault, expected.values())
+    return {location for location, key_id in expected.items() if key_id in frozen}
 
 
 def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome: PassOutcome) -> None:

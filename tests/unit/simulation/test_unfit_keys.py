@@ -4,6 +4,7 @@
 
 """What the playbooks do about a key that is no longer fit to be current."""
 
+import contextlib
 from pathlib import Path
 from unittest import mock
 
@@ -56,10 +57,10 @@ def test_a_key_without_archive_is_replaced_and_unpublished(office, lose_archive)
     assert office.read_status()["delivered"]["counts"]["valid"] == 1
 
 
-@pytest.mark.parametrize("holder", [PERSON, HOST])
-def test_a_key_that_the_ca_certifies_for_signing_is_frozen_and_replaced(simulation, holder):
-    office = MailOffice(simulation, holder, ca_host=None)
-    authority = simulation.world.authority
+@contextlib.contextmanager
+def issue_signing_certificates(office):
+    """Switch to a CA whose profile wrongly allows signing for a while, and yield the list of what it issues."""
+    authority = office.world.authority
     issued = []
 
     def issue_dual_use(_issuer, orders, _context):
@@ -72,6 +73,14 @@ def test_a_key_that_the_ca_certifies_for_signing_is_frozen_and_replaced(simulati
         "authority": {"key": str(authority.key_path), "certificate": str(authority.certificate_path), "days": 90}
     }
     with mock.patch.object(AuthorityIssuer, "issue", issue_dual_use):
+        yield issued
+
+
+@pytest.mark.parametrize("holder", [PERSON, HOST])
+def test_a_key_that_the_ca_certifies_for_signing_is_frozen_and_replaced(simulation, holder):
+    office = MailOffice(simulation, holder, ca_host=None)
+    authority = simulation.world.authority
+    with issue_signing_certificates(office) as issued:
         first, second = [office.play("provision" if holder == HOST else "people") for _run in range(2)]
 
     (certificate,) = issued
@@ -92,6 +101,23 @@ def test_a_key_that_the_ca_certifies_for_signing_is_frozen_and_replaced(simulati
     assert office.read_key_id() != key_id
     assert authority.read_crl().get_revoked_certificate_by_serial_number(certificate.serial_number)
     assert not list(office.outbox.rglob("*.key"))
+
+
+def test_a_successor_that_the_ca_certifies_for_signing_is_never_used(simulation):
+    office = MailOffice(simulation, HOST, ca_host=None)
+    office.supply()
+    with issue_signing_certificates(office) as issued:
+        assert "ALARM" in office.play("rotate").screen
+    (certificate,) = issued
+
+    refused = office.play("rotate")
+    assert "is frozen" in refused.message
+    (path,) = {remedy["path"] for remedy in refused.remedies if "path" in remedy}
+    Path(path).unlink()
+    office.run_nightly()
+
+    office.read_certificate().verify_directly_issued_by(simulation.world.authority.certificate)
+    assert office.read_certificate().public_key() != certificate.public_key()
 
 
 @pytest.mark.parametrize(("receiver", "is_evidence"), [("mail1", True), ("ca1", False)])
