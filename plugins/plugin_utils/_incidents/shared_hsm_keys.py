@@ -57,7 +57,7 @@ def find_old_keys(
     declared = [key for key in read_shared_keys(host) if isinstance(key, SharedKey)]
     if not declared:
         return {}
-    found: set[str] = set()
+    found: set[str | None] = set()
     for search in searches.values():
         found.update(key.key_id for key in search.keys if can_be_shared(key.path))
 
