@@ -10,6 +10,8 @@ tests call the readers directly.
 
 from __future__ import annotations
 
+import json
+
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, location_notes
@@ -63,7 +65,8 @@ def test_summarized_locations_are_complete(load: Load) -> None:
 def test_an_alarm_is_found_in_its_note_and_through_the_event_index(load: Load) -> None:
     old = load("long-history")
     key_id = old.facts["key_ids"][0]
-    name = "recover recover_data protect retire lift_hold deposit alarm"
+    (index_file,) = old.directory.glob("controller-state/keyops-controller/event-index/*")
+    name = json.loads(index_file.read_text())["selection"]
     released_selection = event_index.Selection(name, lambda _content: False, lambda _event: False)
     with old.open_vault() as vault:
         reasons = alarms.read(vault, [key_id])
@@ -72,9 +75,9 @@ def test_an_alarm_is_found_in_its_note_and_through_the_event_index(load: Load) -
     assert "SigningCertificateRefused" in reasons[key_id]
     assert list(alarms.find_in_events(events)) == [key_id]
     assert index.unsaved == 0
-    # A released index omits the exports, so the status reads the whole log once.
+    # An index from before 1.4.0 omits the exports, so the status reads the whole log once.
     assert list(alarms.find_in_events(todays_events)) == [key_id]
-    assert todays_index.unsaved == todays_index.head.number
+    assert todays_index.unsaved == (0 if "export" in name else todays_index.head.number)
 
 
 def test_an_ml_kem_key_is_recovered_and_an_ml_dsa_key_is_kept(load: Load) -> None:
