@@ -72,6 +72,9 @@ options:
     type: list
     elements: str
     default: []
+  obstacle:
+    description: Why a variable that only deliveries need could not be evaluated.
+    type: str
   previous:
     description: RV(progress) of the run's previous call.
     type: dict
@@ -119,7 +122,7 @@ progress:
   type: dict
 assumed_cas:
   description: By key identifier, the expiry of each CA with which the run has planned.
-  returned: success
+  returned: if files can be delivered
   type: dict
 problem:
   description: The C(msg) and C(error_class) with which the role fails at its end.
@@ -168,6 +171,7 @@ ARGUMENT_SPEC = {
     "lost_device": {"type": "list", "elements": "str", "default": []},
     "reason": {"type": "str"},
     "revoked_by_hand": {"type": "list", "elements": "str", "default": []},
+    "obstacle": {"type": "str"},
     "previous": {"type": "dict"},
     "issuer_problems": {"type": "dict"},
     "history_results": {"type": "list", "elements": "dict"},

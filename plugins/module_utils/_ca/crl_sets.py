@@ -201,7 +201,7 @@ def _explain_missing_crl(ca: x509.Certificate, own_chains: Mapping[str, Sequence
         for key_id, chain in own_chains.items()
         if key_id and ca in chain
     ]
-    remedy = ", and ".join(rotations) or "run rotate to renew the certificates from it"
+    remedy = ", and ".join(rotations) or offer("run rotate to renew the certificates from it", "run", playbook="rotate")
     return f"{message}. If it was replaced or renamed, {remedy}"
 
 

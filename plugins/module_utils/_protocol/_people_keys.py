@@ -23,6 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step im
 FILES = "files"
 PAGES = "pages"
 CERTIFICATES = "certificates"
+#: Part of the path of each key in a working directory.
+WORK_DIRECTORY = "/people/work/"
 
 
 class Progress(TypedDict):
@@ -89,6 +91,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     lost_device: list[str]
     reason: str | None
     revoked_by_hand: list[str]
+    obstacle: str | None
     previous: Progress | None
     issuer_problems: dict[str, str] | None
     history_results: list[dict[str, Any]] | None

@@ -12,6 +12,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Op
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import KEY_ID_BY_HAND
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import WORK_DIRECTORY
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import IdentifiedKey, NotSearched
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import stolen_disk_keys
@@ -118,6 +119,13 @@ def _describe_recovery(assessed: Recoverability) -> str:
     if age_identities.find_recipient(assessed.key.revisions):
         text += _OUTSIDE_LIVE_FILE
     return text
+
+
+def list_steps_for_people(locations: Iterable[str]) -> list[str]:
+    """Return a step if a stolen key was generated at one of these locations for the playbook people."""
+    if not any(WORK_DIRECTORY in location for location in locations):
+        return []
+    return ["Run the playbook people, which delivers new keys and updates the address book."]
 
 
 def list_steps_for_senders(survey: Survey, key_ids: Collection[str]) -> list[str]:

@@ -24,6 +24,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
+_DECLARE_FORMER = (
+    "If a former CA of yours has issued one, declare its item again. Another former issuer must be named as an issuer "
+    "for one run, which also gets its new certificates from there."
+)
+
 
 @dataclass
 class RevocationStatus:
@@ -84,7 +89,7 @@ class RevocationStatus:
             remedy = "then give their serial numbers as keyops_revoked_by_hand"
             by_hand = offer(f"Have their CAs revoke {len(self.by_hand)} certificate(s), {remedy}.", "investigate")
             other = offer("Where the report names an issuer's error, correct that and run again instead.", "repeat")
-            former = offer("If a former issuer can revoke one, name it as an issuer again for one run.", "correct")
+            former = offer(_DECLARE_FORMER, "correct")
             steps.append(f"{by_hand} {other} {former}")
         return steps
 

@@ -187,6 +187,8 @@ class Person:
         deliveries: Oldest first. Those that are finished and have expired are dropped.
         former_key_ids: The keys in the files of dropped deliveries.
         unused_key_ids: The keys that were generated for the person, and never written to a file.
+        forgotten_key_ids: The keys that were delivered after the backup from which the vault was restored.
+        trusted_from: Deliveries with a lower number precede those keys, so their own keys may have been lost since.
         revision: The number of the note that has this state, or from which it was derived; 0 for a new person.
     """
 
@@ -204,6 +206,8 @@ class Person:
     unused_key_ids: tuple[str, ...] = ()
     orders: tuple[Order, ...] = ()
     revocations: tuple[Revocation, ...] = ()
+    forgotten_key_ids: tuple[str, ...] = ()
+    trusted_from: int = 0
     revision: int = field(default=0, compare=False)
 
     @property

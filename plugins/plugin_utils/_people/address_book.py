@@ -59,7 +59,7 @@ def _list_usable(run: PeopleRun, person: Person, addressees: Mapping[str, str]) 
             continue
         reasons = delivery_plans.find_reasons(delivery, key, run.observed, criteria)
         has_own_addresses = all(addressees.get(address, person.id) == person.id for address in delivery.addresses)
-        if has_own_addresses and not delivery_plans.is_unusable(person, key, reasons):
+        if has_own_addresses and not delivery_plans.is_unusable(person, delivery, key, reasons):
             yield key
 
 

@@ -41,7 +41,15 @@ def observe(person: Person, observed: Observed) -> Person:
             person = _observe_work(person, delivery, observed)
         elif delivery.waiting:
             person = person.with_delivery(_observe_waiting(delivery, observed))
-    return person
+    return _observe_forgotten_keys(person, observed)
+
+
+def _observe_forgotten_keys(person: Person, observed: Observed) -> Person:
+    """Stop relying on the deliveries so far if the station shows later ones (forgotten_keys.py)."""
+    key_ids = {*person.forgotten_key_ids, *observed.forgotten_keys.get(person.normalized_id, ())}
+    if key_ids == set(person.forgotten_key_ids):
+        return person
+    return replace(person, forgotten_key_ids=tuple(sorted(key_ids)), trusted_from=person.next_number)
 
 
 def _observe_waiting(delivery: Delivery, observed: Observed) -> Delivery:
@@ -165,15 +173,17 @@ def adopt(person: Person, observed: Observed) -> Person:
 
 
 def start_if_needed(person: Person, wanted: Wanted, observed: Observed) -> Person:
-    """Start a delivery for the entries for which the person needs a new key, unless one is in progress."""
-    if any(delivery.is_in_progress and not delivery.is_history for delivery in person.deliveries):
-        return person
+    """Start a delivery for the entries for which the person needs a new key, or add them to one without a file."""
     causes = _find_causes(person, wanted, observed, observed.now)
     if not causes:
         return person
 
-    entries = tuple(_find_causes(person, wanted, observed, observed.now + _SAME_RENEWAL))
-    delivery = _build(person, next(iter(causes.values())), observed)
+    unfinished = [delivery for delivery in person.deliveries if delivery.is_in_progress and not delivery.is_history]
+    delivery = unfinished[-1] if unfinished else _build(person, next(iter(causes.values())), observed)
+    if delivery.has_file or not observed.is_own(delivery) or causes.keys() <= set(delivery.entries):
+        return person
+    needed = _find_causes(person, wanted, observed, observed.now + _SAME_RENEWAL)
+    entries = tuple(dict.fromkeys([*delivery.entries, *needed]))
     return person.with_delivery(replace(delivery, entries=entries, spec=_compute_spec(person, entries, wanted)))
 
 
@@ -193,7 +203,7 @@ def _find_causes(person: Person, wanted: Wanted, observed: Observed, time: datet
             continue
         delivery, key = current[entry]
         reasons = find_reasons(delivery, key, observed, criteria)
-        if is_unusable(person, key, reasons):
+        if is_unusable(person, delivery, key, reasons):
             causes[entry] = Cause.MISSING
         elif delivery.name != person.name or set(delivery.addresses) != set(person.addresses):
             causes[entry] = Cause.CHANGED
@@ -207,10 +217,10 @@ def find_reasons(delivery: Delivery, key: DeliveredKey, observed: Observed, crit
     return due_reasons.find(observed.facts.describe(observed.people, delivery, key), criteria)
 
 
-def is_unusable(person: Person, key: DeliveredKey, reasons: Iterable[Reason]) -> bool:
-    """Return whether others must stop using a key, for one of these reasons or because it is about to be revoked."""
+def is_unusable(person: Person, delivery: Delivery, key: DeliveredKey, reasons: Iterable[Reason]) -> bool:
+    """Return whether others must stop using a key, for one of these reasons or because it is or may be ending."""
     is_ending = any(revocation.key_id == key.key_id for revocation in person.revocations)
-    return is_ending or any(due_reasons.select(reasons, _UNUSABLE))
+    return is_ending or delivery.number < person.trusted_from or any(due_reasons.select(reasons, _UNUSABLE))
 
 
 def _is_due(key: DeliveredKey, reasons: Sequence[Reason], observed: Observed) -> bool:

@@ -6,8 +6,9 @@
 
 from __future__ import annotations
 
+import posixpath
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
@@ -28,10 +29,14 @@ def name_certificate(person: Person, entry: str) -> str:
     return f"{_format_id(person)}_{entry}.pem"
 
 
-def find_person_id(name: str, people: Iterable[Person]) -> str:
-    """Return the ID of the person to whom a file's name refers, or that part of the name if there is none."""
-    part = name.partition("_")[0]
-    return next((person.id for person in people if _format_id(person) == part), part)
+def group_by_person(paths: Mapping[str, str], people: Iterable[Person]) -> dict[str, set[str]]:
+    """Return the keys of ``paths`` by the normalized ID in each file's name, even if that is no known person's."""
+    ids_by_part = {_format_id(person): person.normalized_id for person in people}
+    groups: dict[str, set[str]] = {}
+    for key, path in paths.items():
+        part = posixpath.basename(path).partition("_")[0]
+        groups.setdefault(ids_by_part.get(part, part), set()).add(key)
+    return groups
 
 
 def _format_id(person: Person) -> str:

@@ -187,6 +187,8 @@ def read_results(run: PeopleRun, results: Sequence[Mapping[str, Any]]) -> None:
         is_waiting = last.get("error_class") == QuorumNotReached.__name__
         if "msg" in last and not is_waiting:
             run.record_problem(person_id, {"class": last.get("error_class", "HostError"), "message": last["msg"]})
+        elif request["request_id"] is None:  # check mode creates none
+            run.record_event("Recovery requested", [person_id])
         elif is_waiting or last is request:
             code = spoken_code.format_code(request["request_id"])
             lines = [f"For {person_id}, tell the agents the key owner {request['key_owner']} and the code {code}"]

@@ -6,22 +6,19 @@
 
 from __future__ import annotations
 
-import posixpath
 from collections.abc import Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    known_keys,
     location_notes,
-    standing,
     unwanted_requests,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names, key_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import key_files
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import people_evidence
 
@@ -118,28 +115,4 @@ def _warn_of_unknown_work(run: PeopleRun) -> None:
             f"the vault knows no delivery for {join_first(unknown, _MAX_NAMED_DIRECTORIES)} in "
             f"{run.observed.station['work_directory']}. If it was restored from a backup, merge the newer copy. "
             "Otherwise delete these directories, and the files and pages that this run does not count"
-        )
-
-
-def warn_of_forgotten_keys(run: PeopleRun) -> None:
-    """Name the people who have keys from this station that the vault lacks. A station's claim revokes nothing."""
-    delivered = run.observed.station["delivered"]
-    forgotten = set(delivered)
-    for person in run.observed.people.by_id.values():
-        forgotten -= person.list_delivered_key_ids()
-    if not forgotten:
-        return
-    forgotten -= known_keys.find_archived_or_registered(run.host.vault, forgotten)
-    forgotten -= standing.find_banned(run.host.vault, forgotten)
-
-    paths_by_person: dict[str, list[str]] = {}
-    for path in sorted(delivered[key_id] for key_id in forgotten):
-        person_id = file_names.find_person_id(posixpath.basename(path), run.people.values())
-        paths_by_person.setdefault(person_id, []).append(path)
-    for person_id, paths in paths_by_person.items():
-        run.warnings.append(
-            f"{person_id}: the vault lacks keys that were delivered to this person, so they cannot be recovered, and "
-            "no departure revokes them. If a newer copy of the vault exists, merge it. Otherwise copy "
-            f"{' and '.join(paths)} from {run.host.name}, and run compromise with each as "
-            "keyops_compromised_certificate. The person must keep the keys for old mail"
         )

@@ -33,11 +33,12 @@ class Obstacles:
         return True
 
     def report(self, run: PeopleRun) -> None:
-        """Raise the first error if the run has nothing to revoke. Otherwise, let it fail for them at its end."""
-        if self.errors and not any(planned.ends_keys for planned in run.plan.people.values()):
+        """Raise the first error if the run has nothing to revoke, or else fail at its end."""
+        if not self.errors:
+            return
+        if not any(planned.ends_keys for planned in run.plan.people.values()):
             raise self.errors[0]
-        for error in self.errors:
-            run.record_problem("everyone", _describe(error, run.host.name))
+        run.record_problem("everyone", _describe(self.errors[0], run.host.name))
 
 
 def _describe(error: Exception, station: str) -> ErrorRow:

@@ -14,6 +14,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import cached_property
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import WORK_DIRECTORY
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import owner_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
@@ -29,8 +30,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 
-#: Part of the location of each key that the playbook people has generated.
-_WORK_DIRECTORY = "/people/work/"
 _REMEDY = "If it must be, run compromise with keyops_compromised_keys={key_id}"
 
 
@@ -48,7 +47,7 @@ def select_earlier(known: KnownKeys, person_id: str, former_owners: Collection[s
     warnings = []
     for key_id in sorted(key_ids & certified):
         ownership = known.latest[key_id]
-        if _WORK_DIRECTORY in ownership.location and normalize(ownership.owner) == own_id:
+        if WORK_DIRECTORY in ownership.location and normalize(ownership.owner) == own_id:
             continue  # the person's note shows whether it has reached a file
         if key_id not in known.archived and not KeyLocation.parse(ownership.location).file:
             warnings.append(_explain_spared(person_id, key_id, "it cannot leave its token"))
@@ -99,7 +98,7 @@ class SelectedKeys:
         """Return why a key must not end with a person's; empty if it may."""
         owners = set(self._owners[key_id])
         locations = [location for _host, location in self._origins[key_id]]
-        if locations and all(_WORK_DIRECTORY in location for location in locations):
+        if locations and all(WORK_DIRECTORY in location for location in locations):
             if not owners:  # a run was killed before it noted the owner, and so before any delivery
                 return ""
         elif any(map(owner_keys.is_for_server_or_ca, self.certificates[key_id])):

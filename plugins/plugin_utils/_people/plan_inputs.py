@@ -60,6 +60,7 @@ class Observed:
         facts: The issuers of the keys, and the defects of their archives.
         signing_certificates: Those that a CA has issued for archived keys.
         earlier_keys: By the normalized ID of each person who has lost a device, their keys from outside their files.
+        forgotten_keys: By normalized ID, the keys that the station has delivered, and that the vault lacks.
         is_station_known: False if the station could not be inspected. ``station`` is then empty, and shows nothing.
     """
 
@@ -76,6 +77,7 @@ class Observed:
     facts: DeliveredFacts = field(default_factory=DeliveredFacts)
     signing_certificates: Sequence[Certificate] = ()
     earlier_keys: Mapping[str, Collection[str]] = field(default_factory=dict)
+    forgotten_keys: Mapping[str, Collection[str]] = field(default_factory=dict)
     is_station_known: bool = True
 
     @property

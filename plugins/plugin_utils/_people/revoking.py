@@ -23,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person im
     Revocation,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.own_keys import SelectedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 
@@ -96,7 +97,7 @@ def _report(run: PeopleRun, person: Person, status: RevocationStatus) -> None:
     """Add what is done to the summary, and what remains to the person's problems."""
     if status.done:
         run.record_event(_REVOKED, [person.id])
-    run.record_event("CRLs to publish, each on its CA's machine", sorted(status.crls))
+    run.record_event(summary.CRLS, sorted(status.crls))
     for line in status.self_signed:
         run.warnings.append(f"{person.id}: self-signed, so remove it wherever it is trusted: {line}")
 

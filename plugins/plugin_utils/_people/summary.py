@@ -18,6 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import or
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import delivery_steps
 
+CRLS = "CRLs to publish, each on its CA's machine"
 _MAX_NAMED_PEOPLE = 10
 _DELIVERIES = {
     Cause.JOINED: "New file, first keys",
@@ -128,6 +129,8 @@ def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
     directory = run.observed.station["directory"]
     if totals["failed"]:
         yield "correct what the error below names, and run this again."
+    if CRLS in run.progress["events"]:
+        yield "publish the CRLs. If hosts have a crl_file, run rotate to update it."
     if _list_pending(run):
         yield "have the requests approved at the CA, and run this again."
     if totals["files"]:
@@ -138,7 +141,8 @@ def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
         yield f"have the help desk move the {totals['pages']} page(s) out of {run.host.name}:{pages}, and print them."
     for person, delivery in run.list_deliveries():
         if delivery.is_history and delivery.is_in_progress:
-            yield f"once the agents have approved, run: {_format_repetition(run, person)}"
+            purpose = "once the agents have approved" if delivery.keys else "to ask the agents for the old keys"
+            yield f"{purpose}, run: {_format_repetition(run, person)}"
 
 
 def _format_repetition(run: PeopleRun, person: Person) -> str:

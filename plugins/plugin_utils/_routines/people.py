@@ -9,8 +9,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import OpenRevocations
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import present_cas, revocation_offers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import CESSATION
@@ -18,6 +20,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
+
+#: By option, the variables that only deliveries need, and that often read files.
+_DELIVERY_VARIABLES = {"recovery_groups": "keyops_recovery_groups", "passwords_to": "keyops_people_passwords_to"}
 
 
 class Inputs(TypedDict):
@@ -34,7 +39,7 @@ class People(Routine[Inputs]):
 
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
-        self._options = inputs["options"]
+        self._options = {**inputs["options"], **_evaluate_delivery_options(run)}
         self._result: TaskResult = {}
 
     def proceed(self) -> None:
@@ -68,6 +73,8 @@ class People(Routine[Inputs]):
 
     def _has_changed_ca(self) -> bool:
         """Return whether an issuer that was asked for its CRL has another key or expiry than the plan has assumed."""
+        if "assumed_cas" not in self._result:  # nothing can be delivered
+            return False
         for entry in self._options["keys"] or [{}]:
             issuer = entry.get("issuer") or self._options["issuer"]
             ca = present_cas.read_announced(issuer["authority"]) if "authority" in issuer else None
@@ -111,3 +118,15 @@ class People(Routine[Inputs]):
             if isinstance(entry, Mapping) and entry.get("issuer") and entry["issuer"] not in issuers.values():
                 issuers[position] = entry["issuer"]
         return issuers
+
+
+def _evaluate_delivery_options(run: Run) -> dict[str, object]:
+    """Return those options, with the error in ``obstacle`` if one of them cannot be evaluated."""
+    scope = VariableScope(run.play.templar, run.play.variables)
+    options: dict[str, object] = {}
+    for option, variable in _DELIVERY_VARIABLES.items():
+        try:
+            options[option] = scope.evaluate({variable: run.play.variables.get(variable)}, "vars").get(variable)
+        except OptionError as error:
+            options["obstacle"] = str(error)
+    return {option: value for option, value in options.items() if value}

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import WORK_DIRECTORY
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import NextStepRow, RequestRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
@@ -36,8 +37,6 @@ REMEDIES = {
     ),
 }
 _MAX_NAMES = 3
-#: It identifies the request of a withdrawn history, whose token the person's note no longer has.
-_WORK_DIRECTORY = "/people/work/"
 _BY_HAND = "If the issuer cannot revoke them, have the CA do it, and add -e keyops_revoked_by_hand=SERIAL"
 
 
@@ -93,7 +92,7 @@ def find_history_requests(vault: Vault, known: People, requests: Iterable[Reques
     request_ids = set()
     for request in requests:
         for destination in stored_requests.read_destinations(vault, request["id"]).values():
-            if _WORK_DIRECTORY in destination or not tokens.isdisjoint(destination.split("/")):
+            if WORK_DIRECTORY in destination or not tokens.isdisjoint(destination.split("/")):
                 request_ids.add(request["id"])
     return request_ids
 
@@ -143,6 +142,7 @@ def _recommend_for_histories(present: Iterable[Person], inventory: Sequence[str]
 
     for (kind, reason), ids in ids_by_order.items():
         text = f"When the agents have approved, deliver the old decryption keys of {_join(ids)}."
+        text += " If they have no letters yet, the same command writes them."
         names = _format_variable(f"keyops_people_{kind.value}", ",".join(ids), "ID")
         command = format_command(inventory, "people", names, _format_variable("keyops_reason", reason, "REASON"))
         yield NextStepRow(text=text, command=command)

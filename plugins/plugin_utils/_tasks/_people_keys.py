@@ -53,6 +53,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations impor
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     address_book,
     deliveries,
+    forgotten_keys,
     help_desk,
     histories,
     key_entries,
@@ -118,7 +119,7 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> TaskResult:
     obstacles = Obstacles()
     with obstacles:
         if people_run.observed.is_station_known:
-            leftovers.warn_of_forgotten_keys(people_run)
+            forgotten_keys.warn(people_run)
             leftovers.remove(people_run)  # 3
             address_book.update(people_run)
         if people_run.wanted.can_deliver:
@@ -158,6 +159,8 @@ def _prepare(task: _Task) -> PeopleRun:
     names = _read_orders(params)
     before = due_dates.read_before(params["before"]) if params["before"] else None
     obstacles = Obstacles()
+    if params["obstacle"]:
+        obstacles.errors.append(OptionError(params["obstacle"]))
     staff = StaffList([], [], [])
     with obstacles:
         staff = staff_list.read(params["people"])
@@ -198,6 +201,7 @@ def _prepare(task: _Task) -> PeopleRun:
         expected,
         _find_origins(task, station, expected),
         earlier_keys=_find_earlier_keys(task, wanted, people, warnings),
+        forgotten_keys=forgotten_keys.find(task.vault, station, people, staff.rows),
         is_station_known=inspected is not None,
     )
     observed = _add_archived_keys(task, observed, wanted, settings, warnings)
@@ -411,9 +415,10 @@ def _report(people_run: PeopleRun) -> TaskResult:
         "progress": people_run.progress,
         "totals": summary.count(people_run),
         "lines": lines,
-        "assumed_cas": unfit_keys.describe_cas(people_run.observed),
         "warnings": list(dict.fromkeys(people_run.warnings)),
     }
+    if people_run.wanted.can_deliver:
+        result["assumed_cas"] = unfit_keys.describe_cas(people_run.observed)
     events = people_run.progress["events"]
     if people_run.changed and events:
         changes = [f"{event}: {', '.join(subjects)}\n" for event, subjects in events.items()]

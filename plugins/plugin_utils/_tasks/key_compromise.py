@@ -23,7 +23,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    AlgorithmUnavailable,
+    FormatError,
+    OptionError,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_compromise as protocol
@@ -613,6 +617,7 @@ def _write_report(
     ]
     # No run can verify these steps, so they do not fail it.
     manual_steps = compromise_report.list_steps_for_senders(survey, key_ids)
+    manual_steps += compromise_report.list_steps_for_people(_list_origins(task, survey, key_ids))
     ca_key_ids = revoked.ca_key_ids | signing_register.find_claimed_ca_keys(task.vault, key_ids)
     manual_steps += compromise_report.list_steps_for_cas(
         ca_key_ids, known_keys.find_recertified(task.vault, ca_key_ids)
@@ -624,6 +629,16 @@ def _write_report(
     if unchecked and not remaining_steps:
         manual_steps.append(compromise_report.CHECK_BY_HAND)
     return _finish_report(task, sections, remaining_steps + manual_steps)
+
+
+def _list_origins(task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str]) -> list[str]:
+    """Return the locations at which these keys were archived or registered."""
+    evidence = KeyEvidence(task.vault, key_ids, survey.archives)
+    try:
+        proofs = evidence.proofs
+    except AlgorithmUnavailable:  # this controller cannot verify a signing key's proof, which must not fail a report
+        proofs = evidence.archive_proofs
+    return [proof.location for proof in proofs]
 
 
 def _list_steps_for_requests(

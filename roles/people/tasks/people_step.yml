@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 # Takes __keyops_answers after the histories: the progress so far, and their results.
+# The routine evaluates keyops_recovery_groups and keyops_people_passwords_to, so that a failed lookup stops no revocation.
 - name: Make the keys match the list
   keyops.lifecycle._people:
     resumes: "{{ __keyops_routine | default('') == 'people' }}"
@@ -11,7 +12,6 @@
         people: "{{ keyops_people }}"
         keys: "{{ keyops_people_keys }}"
         issuer: "{{ keyops_issuer }}"
-        passwords_to: "{{ keyops_people_passwords_to | default(omit, true) }}"
         plaintext_pages: "{{ keyops_people_plaintext_pages }}"
         directory: "{{ keyops_people_dir | default(omit, true) }}"
         ahead: "{{ keyops_rotate_ahead }}"
@@ -25,7 +25,6 @@
         revoked_by_hand: "{{ keyops_revoked_by_hand | default([], true) }}"
         previous: "{{ __keyops_answers.progress | default(omit) }}"
         history_results: "{{ __keyops_answers.history_results | default(omit) }}"
-        recovery_groups: "{{ keyops_recovery_groups }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"

@@ -212,7 +212,9 @@ def test_a_ban_withdraws_the_waiting_file_and_brings_another(staff_site):
     _succeed(staff_site)
     (banned,) = staff_site.list_parcels(person)
     variables = {"keyops_compromised_keys": [staff_site.list_keys(banned)[0].key_id], "keyops_reason": "stolen"}
-    assert staff_site.simulation.run(Run("compromise", variables)).succeeded
+    outcome = staff_site.simulation.run(Run("compromise", variables))
+    assert outcome.succeeded
+    assert "Run the playbook people" in outcome.screen
 
     _succeed(staff_site, _CAREFULLY)
 
@@ -274,6 +276,9 @@ def test_check_mode_predicts_no_change_while_a_history_waits_for_the_agents(staf
 
     assert not _succeed(staff_site, Manner(is_previewed=True)).changed
     assert not _succeed(staff_site, Manner(is_previewed=True), **order).changed
+
+    staff_site.clock.advance(days=8)  # the request has expired
+    assert _succeed(staff_site, Manner(is_previewed=True), **order).changed
 
 
 @pytest.mark.system

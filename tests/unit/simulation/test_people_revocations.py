@@ -8,12 +8,14 @@ import contextlib
 import datetime
 import shutil
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 from simulation import pki
 from simulation.player.runs import Run
 from simulation.steps import backups
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
     KEY_COMPROMISE,
@@ -21,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person im
     Order,
     Revocation,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import people
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 pytestmark = pytest.mark.system
@@ -100,15 +103,17 @@ def test_a_forged_note_ends_no_key_of_a_server_or_a_colleague(staff_site):
         ("departure", "station"),
         ("departure", "agents"),
         ("departure", "entries"),
+        ("departure", "lookup"),
         ("resend", "help desk"),
     ],
 )
-def test_what_only_a_delivery_needs_holds_up_no_revocation(staff_site, event, obstacle):
+def test_what_only_a_delivery_needs_holds_up_no_revocation(staff_site, monkeypatch, event, obstacle):
     person = staff_site.supply()
     assert staff_site.run().succeeded
     variables = {
         "help desk": replace_help_desk(staff_site, days=1),
         "station": {},
+        "lookup": {},
         "list": {"keyops_people": "missing.csv"},
         "agents": {"keyops_recovery_groups": []},
         "entries": {"keyops_people_keys": ["smime"]},
@@ -120,7 +125,12 @@ def test_what_only_a_delivery_needs_holds_up_no_revocation(staff_site, event, ob
     else:
         variables.update(staff_site.order(person, event))
 
-    assert not run(staff_site, "people", **variables).succeeded
+    with monkeypatch.context() as patches:
+        if obstacle == "lookup":  # the simulation's inventory has no templates
+            patches.setattr(
+                people, "VariableScope", Mock(**{"return_value.evaluate.side_effect": OptionError("lookup")})
+            )
+        assert not run(staff_site, "people", **variables).succeeded
     assert list_revoked(staff_site, person) == [event != "resend", True]
 
     staff_site.staff.station.is_reachable = True
@@ -211,3 +221,21 @@ def test_a_restore_names_the_people_whose_keys_the_vault_lacks(staff_site, has_k
                 assert run(staff_site, "compromise", **theft).succeeded
         assert list_revoked(staff_site, forgotten) == [True, True]
         assert "the vault lacks keys" not in staff_site.run().screen
+
+
+def test_a_restore_does_not_publish_a_lost_devices_certificates_again(staff_site):
+    simulation = staff_site.simulation
+    person = staff_site.supply()
+    backups.back_up(simulation, None)
+    assert staff_site.run(**staff_site.order(person, "lost_device")).succeeded
+    staff_site.take(person)
+    backups.restore_vault(simulation, simulation.notes["backups"][0])
+    assert simulation.run(Run("merge", {"keyops_accept_rollback": "disk failure"})).succeeded
+
+    assert staff_site.run().succeeded
+
+    assert not staff_site.list_names("certificates")
+    assert len(staff_site.take(person)) == 1
+    assert staff_site.run().succeeded
+    assert len(staff_site.list_names("certificates")) == 2
+    assert not staff_site.take(person)

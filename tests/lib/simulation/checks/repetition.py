@@ -57,7 +57,7 @@ def _is_predictable(predicted: Transition, real: Transition) -> bool:
     """Return whether check mode could know of a failure: it notifies no service, and sends no CA a request."""
     if real.run.playbook in _NEVER_FAIL_IN_CHECK_MODE:
         return False
-    if real.run.playbook == "people" and " cannot sign: " in real.outcome.message:
+    if real.run.playbook == "people" and re.search(" cannot sign: | not revoked: ", real.outcome.message):
         return False  # its check mode says that it asks no CA, not even one on the controller
     if "there is no CRL of" in real.outcome.message and "check mode cannot tell whether" in predicted.outcome.screen:
         return False

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from cryptography import x509
+from cryptography.hazmat.primitives import hashes
 
 from simulation import parcels, pki
 from simulation.checks import deliveries, departures
@@ -100,8 +101,14 @@ def _require_revoked(step: Transition, key_id: str, cause: str) -> None:
     key = step.ledger.keys[key_id]
     for serial, certificate in key.certificates.items():
         is_ended = serial in step.after.ever_revoked or certificate.not_valid_after_utc <= step.world.clock.now()
-        is_ended |= serial in step.after.below_banned_cas
+        is_ended |= serial in step.after.below_banned_cas or _is_confirmed_by_hand(step, certificate)
         require(is_ended, "people: not revoked", f"{cause}, and a certificate of {key.name} is still valid")
+
+
+def _is_confirmed_by_hand(step: Transition, certificate: x509.Certificate) -> bool:
+    """Return whether the operator has closed a revocation that no CA can make, because its key is lost."""
+    note = step.after.vault.objects.get(f"signing/revoked/{certificate.fingerprint(hashes.SHA256()).hex()}", b"")
+    return b'"by":"operator"' in note and not step.after.is_on_a_host(step.ledger.find_issuer(certificate))
 
 
 def check_revocations_have_a_cause(step: Transition) -> Iterator[str]:

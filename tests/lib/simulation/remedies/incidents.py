@@ -85,6 +85,12 @@ def investigate(simulation: Simulation, remedy: dict, failed: Run) -> None:
     if "keyops_revoked_by_hand" not in remedy["text"]:
         return
     serials = []
+    if failed.playbook == "people":
+        for key in simulation.ledger.keys.values():
+            serials += _list_irrevocable_serials(simulation, key)
+        if serials:
+            simulation.run(Run("people", {"keyops_revoked_by_hand": serials}))
+        return
     for key_id in failed.variables.get("keyops_compromised_keys", ()):
         key = simulation.ledger.keys[key_id]
         if key.is_stolen:
@@ -101,7 +107,7 @@ def _list_irrevocable_serials(simulation: Simulation, key: Key) -> list[str]:
     for serial, certificate in key.certificates.items():
         issuer = None if pki.is_self_issued(certificate) else simulation.ledger.find_issuer(certificate)
         has_expired = certificate.not_valid_after_utc <= simulation.world.clock.now()
-        if issuer and not has_expired and not simulation.state.is_on_a_host(issuer):
+        if issuer and not has_expired and (issuer.is_stolen or not simulation.state.is_on_a_host(issuer)):
             serials.append(f"{serial:x}")
     return serials
 

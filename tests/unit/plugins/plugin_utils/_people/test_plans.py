@@ -163,6 +163,16 @@ def test_new_entry_gets_only_its_own_key():
     assert list_started(company.plan()) == {"007": [(Cause.MISSING, ("sign",))]}
 
 
+def test_new_entry_joins_a_delivery_that_waits_for_its_ca():
+    company = Company(ANNA)
+    del company.entries["sign"]
+    company.run(stage=Stage.STARTED)
+    company.entries["sign"] = "fingerprint"
+    (delivery,) = company.run(stage=Stage.STARTED).people["007"].after.deliveries
+    assert delivery.entries == BOTH
+    assert is_idle(company.plan())
+
+
 def test_vanished_row_is_named_and_changes_nothing(company):
     del company.rows[0]
     plan = company.plan()
@@ -478,6 +488,7 @@ def test_note_of_version_1_is_read_with_exactly_its_own_members(company, vault):
 
     for delivery in note["person"]["deliveries"]:
         del delivery["page_key_id"]
+    del note["person"]["forgotten_key_ids"], note["person"]["trusted_from"]
     note["person"]["revocations"][0]["waits"] = True
     assert person_notes.parse(canonical.dumps(note)) == anna
 
