@@ -9,3 +9,6 @@ bugfixes:
   - people - departures and orders revoke even if no file can be delivered, or the station is down.
   - people - a repeated order that has finished says so.
   - people, status - a revocation whose CRL the CA withholds stays open until the CRL lists it.
+  - people - an entry that is added while a delivery waits for its CA joins that delivery.
+  - people - ``--check`` predicts a policy's refusal of the CA's key, and no longer fails after a recovery request has expired.
+  - rotate - ``--check`` no longer fails for a CA whose missing certificate the run would obtain.

@@ -94,12 +94,12 @@ def read(ca: str) -> tuple[list[str], Subject | None]:
 
 
 def announce_overdue_renewal(ca: str) -> None:
-    """Note in check mode that a CA has expired, and that a real run would have renewed it by now."""
+    """Note in check mode that a CA has no valid certificate, and that a real run would have renewed it by now."""
     run_notes.add(_RENEWALS_TOPIC, ca)
 
 
 def has_overdue_renewal(ca: str) -> bool:
-    """Return whether only check mode has left a CA expired."""
+    """Return whether only check mode has left a CA without a valid certificate."""
     return ca in run_notes.read(_RENEWALS_TOPIC)
 
 

@@ -10,12 +10,14 @@ from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import new_keys, orders, packing, summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.histories import Histories
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.new_keys import WaitingCsrs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_certificates
 
 #: The number of people whose keys share each call. It also limits how many keys are on the station at once.
 _BATCH_SIZE = 100
@@ -65,11 +67,15 @@ def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
     started = [pair for pair in unfinished if pair[1].stage is Stage.STARTED and _is_served(run, pair[0])]
     _create_directories(run, started)
 
+    refusals = _find_policy_refusals(run) if started and run.host.policy else {}
     for person, delivery in unfinished:
         has_new_keys = not (delivery.is_history or delivery.held) and _is_served(run, person)
         if any(request.is_denied for request in delivery.held):
             message = "the last run found a request denied by the CA; run this without --check for its present state"
             run.record_problem(person.id, {"class": IssuerRefused.__name__, "message": message})
+        if has_new_keys and not delivery.has_file:
+            for entry in sorted(refusals.keys() & delivery.entries):
+                run.record_problem(person.id, refusals[entry])
         if has_new_keys or delivery.stage is Stage.WRITTEN:
             run.changed = True
             run.record_event(summary.describe_delivery(delivery), [person.id])
@@ -86,6 +92,17 @@ def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
         run.changed = True
         run.record_event(summary.describe_delivery(parcel.delivery), [run.people[parcel.person_id].id])
     return [] if run.changed else histories.requests
+
+
+def _find_policy_refusals(run: PeopleRun) -> dict[str, ErrorRow]:
+    """Return, by entry, why the policy would refuse the key of its CA."""
+    refusals = {}
+    for name, entry in run.settings.entries.items():
+        issuer = entry.options.get("issuer", run.settings.issuer)
+        refusal = first_certificates.find_policy_refusal(issuer, run.host.policy, run.host.playbook_dir)
+        if refusal:
+            refusals[name] = refusal
+    return refusals
 
 
 def _is_served(run: PeopleRun, person: Person) -> bool:

@@ -109,14 +109,15 @@ def find_policy_refusals(items: Sequence[KeyItem], policy: object, playbook_dir:
         issuer = item["issuer"] or {}
         if issuer not in checked:
             checked.append(issuer)
-            refusals.append(_find_policy_refusal(issuer, policy, playbook_dir))
+            refusals.append(find_policy_refusal(issuer, policy, playbook_dir))
         refusal = refusals[checked.index(issuer)]
         if refusal:
             errors[str(item["key"])] = refusal
     return errors
 
 
-def _find_policy_refusal(issuer: Mapping[str, Any], policy: object, playbook_dir: str) -> ErrorRow | None:
+def find_policy_refusal(issuer: object, policy: object, playbook_dir: str) -> ErrorRow | None:
+    """Return why the policy would refuse the key of an issuer's CA for a first certificate, if it would."""
     try:
         registry.load(issuer).check_signing_key(policy, playbook_dir, is_first=True)  # key_certificate warns
     except KeyopsError as refusal:

@@ -131,7 +131,7 @@ def _announce(host: str, key: PlannedKey) -> None:
 
 
 def _announce_overdue_renewal(state: RotationState, key: PlannedKey) -> None:
-    """Note an expired CA that would be renewed. Its host still has the old certificate when it is asked for a CRL."""
+    """Note an expired or uncertified CA that would be renewed. Its host is unchanged when it is asked for a CRL."""
     path = key.inspected.item["certificate"]
     if not (state.host.check_mode and key.inspected.options.is_ca and path):
         return
@@ -139,5 +139,5 @@ def _announce_overdue_renewal(state: RotationState, key: PlannedKey) -> None:
     if progress.error or progress.outcome not in ("rotated", "renewed"):
         return
     ends = filter(None, (key.row["not_after"], key.row["chain_not_after"]))
-    if any(times.parse(end) <= state.criteria.now for end in ends):
+    if not key.row["not_after"] or any(times.parse(end) <= state.criteria.now for end in ends):
         ca_lineages.announce_overdue_renewal(ca_lineages.name_ca(state.host.name, path))

@@ -14,6 +14,7 @@ from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+    FileMissing,
     FormatError,
     HostError,
     KeyopsError,
@@ -53,13 +54,13 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             lambda notes: task.call(protocol.REVOKE, notes), task.vault, task.check_mode, warnings, digest
         )
     except HostFailed as error:
-        is_routine = not certificates and not task.params.get("create_crl", True)
-        if is_routine and error.result.get("error_class") in absent_cas.ERRORS:
-            return _handle_absence(task, {**error.result, "results": []})
         if not certificates and _awaits_renewal(task, error.result):
             name = f"{task.params['certificate']} on {task.host}"
             warning = f"The CA {name} would be renewed first, so check mode cannot examine its CRL: {error}"
             return add_warnings({"changed": True, "results": []}, [warning])
+        is_routine = not certificates and not task.params.get("create_crl", True)
+        if is_routine and error.result.get("error_class") in absent_cas.ERRORS:
+            return _handle_absence(task, {**error.result, "results": []})
         failure = absent_cas.explain_failure(error.result, task.params)
         rows = [build_row(certificate, "failed", failure["msg"]) for certificate in certificates]
         raise HostFailed({**failure, "results": rows}) from error
@@ -102,8 +103,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
 
 def _awaits_renewal(task: ControllerTask[protocol.Options], failure: TaskResult) -> bool:
-    """Return whether a failure is that of an expired CA which a real run would have renewed."""
-    if not task.check_mode or failure.get("error_class") != OptionError.__name__:
+    """Return whether a failure is that of an expired or uncertified CA which a real run would have renewed."""
+    if not task.check_mode or failure.get("error_class") not in (OptionError.__name__, FileMissing.__name__):
         return False
     return ca_lineages.has_overdue_renewal(ca_lineages.name_ca(task.host, task.params["certificate"]))
 

@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_lineages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import member_crls, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import (
     ca_reports,
@@ -98,7 +99,10 @@ class Member:
         reports = {ca.name: ca_reports.load(reported[ca.name]) for ca in self._cas}
         for ca in self._cas:
             is_provisioned = self._caller == "provision" and ca.item_host in self._variables["ansible_play_hosts_all"]
-            reports[ca.name].is_predicted &= is_provisioned and not self._is_in_later_batch(ca)
+            is_renewed = ca_lineages.has_overdue_renewal(
+                ca_lineages.name_ca(str(ca.item_host), ca.options["certificate"])
+            )
+            reports[ca.name].is_predicted &= is_renewed or (is_provisioned and not self._is_in_later_batch(ca))
         request = trust_requests.build(self._lists, self._cas, reports)
         request["is_incident"] = self._caller == "compromise"
         request["replaced_keys"] = list(self._replaced_keys) if self._host.check_mode else []

@@ -138,6 +138,16 @@ class Mesh:
             self.intermediate = replace(self.intermediate, host=target)
         return target
 
+    def list_abandoned_items(self, host: Host) -> dict[str, dict]:
+        """Return the items of the intermediates whose files have stayed on a host after their items have moved."""
+        abandoned = {}
+        for name, item in self.issuer_host.items.items():
+            former = dict(item)
+            _move_paths(former, host)
+            if name not in host.items and Path(former["certificate"]).exists():
+                abandoned[name] = former
+        return abandoned
+
     def move_files(self, target: Host) -> None:
         """Bring the files that a host awaits, as certificates.md lists them, unless it has generated keys meanwhile."""
         source = self.awaited_files.pop(target, None)

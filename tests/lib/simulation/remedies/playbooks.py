@@ -159,6 +159,8 @@ def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Give up a procedure for a host, a freeze or a key that no longer exists. A typing error lasts for one run."""
     if remedy["text"].startswith(_SET_SUBJECT):
         _keep_root_subject(simulation, remedy["text"].removeprefix(_SET_SUBJECT))
+    if "declare its item again" in remedy["text"] and simulation.world.mesh:
+        _repeat_with_abandoned_cas(simulation, failed)
     name = failed.variables.get("keyops_host") or failed.variables.get("keyops_compromised_host")
     is_host_gone = name and not all(map(simulation.world.find_host, name.split(",")))
     key_id = failed.variables.get("keyops_unfreeze")
@@ -166,6 +168,18 @@ def correct(simulation: Simulation, remedy: dict, failed: Run) -> None:
     is_key_gone = "leave it out" in remedy["text"] and incidents.has_left_no_trace(simulation, failed)
     if is_host_gone or is_freeze_gone or is_key_gone:
         simulation.unfinished = {subject: run for subject, run in simulation.unfinished.items() if run != failed}
+
+
+def _repeat_with_abandoned_cas(simulation: Simulation, failed: Run) -> None:
+    """Repeat a run while the intermediates are declared whose keys have stayed on their former hosts."""
+    mesh = simulation.world.mesh
+    declared = {host: host.items for host in mesh.hosts}
+    for host in mesh.hosts:
+        host.items = {**host.items, **mesh.list_abandoned_items(host)}
+    if any(host.items != items for host, items in declared.items()):
+        simulation.run(failed)
+    for host, items in declared.items():
+        host.items = items
 
 
 def _keep_root_subject(simulation: Simulation, subject: str) -> None:
