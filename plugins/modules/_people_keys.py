@@ -49,6 +49,11 @@ options:
   departures:
     description: The variable C(keyops_people_departures).
     type: int
+  confirm:
+    description: The variable C(keyops_people_confirm).
+    type: list
+    elements: str
+    default: []
   resend:
     description: The variable C(keyops_people_resend).
     type: list
@@ -166,6 +171,7 @@ ARGUMENT_SPEC = {
     "before": {"type": "str"},
     "keep_valid": {"type": "bool", "default": False},
     "departures": {"type": "int"},
+    "confirm": {"type": "list", "elements": "str", "default": []},
     "resend": {"type": "list", "elements": "str", "default": []},
     "new_device": {"type": "list", "elements": "str", "default": []},
     "lost_device": {"type": "list", "elements": "str", "default": []},

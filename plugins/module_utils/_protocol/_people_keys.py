@@ -86,6 +86,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     before: str | None
     keep_valid: bool
     departures: int | None
+    confirm: list[str]
     resend: list[str]
     new_device: list[str]
     lost_device: list[str]

@@ -25,6 +25,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person im
     Stage,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.row_changes import has_same_names
 
 #: Keys that are due within this time of each other share a file.
 _SAME_RENEWAL = datetime.timedelta(days=1)
@@ -132,14 +133,27 @@ def withdraw_stranded(person: Person, observed: Observed) -> Person:
     return withdraw(person, stranded)
 
 
-def withdraw_outdated(person: Person, wanted: Wanted) -> Person:
-    """Withdraw a started delivery whose names or entries have changed, so that no key is certified for both."""
-    outdated = []
+def withdraw_outdated(person: Person, wanted: Wanted, observed: Observed) -> Person:
+    """Withdraw the files for former names that have not been taken, and a started delivery for former entries.
+
+    A history is started again if it would go to an address that is no longer the person's.
+    """
     for delivery in person.deliveries:
-        is_started = delivery.stage is Stage.STARTED and not delivery.is_history
-        if is_started and delivery.spec != _compute_spec(person, delivery.entries, wanted):
-            outdated.append(delivery)
-    return withdraw(person, outdated)
+        may_be_taken = delivery.stage is Stage.TAKEN or (delivery.has_file and not observed.is_own(delivery))
+        if delivery.is_withdrawn or may_be_taken or not _is_outdated(person, delivery, wanted):
+            continue
+        person = withdraw(person, [delivery])
+        if delivery.is_history:
+            person = start(person, Cause.HISTORY, observed)
+    return person
+
+
+def _is_outdated(person: Person, delivery: Delivery, wanted: Wanted) -> bool:
+    if delivery.is_history:
+        return set(delivery.addresses[:1]).isdisjoint(person.addresses)
+    if not has_same_names(delivery, person):
+        return True
+    return not delivery.has_file and delivery.spec != _compute_spec(delivery, delivery.entries, wanted)
 
 
 def discard_unused_keys(person: Person, observed: Observed) -> Person:
@@ -184,7 +198,7 @@ def start_if_needed(person: Person, wanted: Wanted, observed: Observed) -> Perso
         return person
     needed = _find_causes(person, wanted, observed, observed.now + _SAME_RENEWAL)
     entries = tuple(dict.fromkeys([*delivery.entries, *needed]))
-    return person.with_delivery(replace(delivery, entries=entries, spec=_compute_spec(person, entries, wanted)))
+    return person.with_delivery(replace(delivery, entries=entries, spec=_compute_spec(delivery, entries, wanted)))
 
 
 def start(person: Person, cause: Cause, observed: Observed) -> Person:
@@ -205,7 +219,7 @@ def _find_causes(person: Person, wanted: Wanted, observed: Observed, time: datet
         reasons = find_reasons(delivery, key, observed, criteria)
         if is_unusable(person, delivery, key, reasons):
             causes[entry] = Cause.MISSING
-        elif delivery.name != person.name or set(delivery.addresses) != set(person.addresses):
+        elif not has_same_names(delivery, person):
             causes[entry] = Cause.CHANGED
         elif _is_due(key, reasons, observed):
             causes[entry] = Cause.DUE
@@ -242,9 +256,9 @@ def _explain_missing_key(person: Person) -> Cause:
     return Cause.RETURNED
 
 
-def _compute_spec(person: Person, entries: Iterable[str], wanted: Wanted) -> str:
+def _compute_spec(delivery: Delivery, entries: Iterable[str], wanted: Wanted) -> str:
     fingerprints = [wanted.entries.get(entry, "") for entry in entries]
-    return canonical.hash_bytes(canonical.dumps([person.name, sorted(person.addresses), fingerprints]))
+    return canonical.hash_bytes(canonical.dumps([delivery.name, sorted(delivery.addresses), fingerprints]))
 
 
 def _build(person: Person, cause: Cause, observed: Observed) -> Delivery:

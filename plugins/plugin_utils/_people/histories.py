@@ -20,12 +20,15 @@ from typing import Any
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_agree, is_kem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import QuorumNotReached
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     delivered_certificates,
     destroyed_archives,
     freeze_standing,
     key_movements,
+    records,
     standing,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
@@ -41,6 +44,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.packing i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 
 _MAX_REASON_LENGTH = 500
+#: It leaves room for the recipient in the reason.
+_MAX_CAUTION_LENGTH = 220
+_MAX_NAMED_ADDRESSES = 3
 
 
 @dataclass
@@ -148,6 +154,12 @@ class Histories:
         recipient = f"{delivery.name} <{delivery.addresses[0]}>, id {person.id}"
         reason = f"All decryption keys for {recipient}, after a {order.kind.value.replace('_', ' ')}: {order.reason}"
         keys = [key for key in delivery.keys if key.key_owner == owner]
+        foreign = self._list_foreign_addresses(person, keys)
+        if foreign:
+            listed = join_first(foreign, _MAX_NAMED_ADDRESSES)
+            caution = f"a requested key was certified for an address that is now another person's: {listed}"
+            self.run.warnings.append(f"{person.id}: {caution}. The agents should approve only if it was theirs then")
+            reason = f"CAUTION, {caution[:_MAX_CAUTION_LENGTH]}. {reason}"
         return protocol.HistoryRequest(
             person=person.id,
             key_owner=owner,
@@ -156,6 +168,20 @@ class Histories:
             folder=self.run.locate_work(delivery),
             wanted=[{"key_id": key.key_id, "key": self._locate(delivery, key)} for key in keys],
         )
+
+    def _list_foreign_addresses(self, person: Person, keys: Sequence[DeliveredKey]) -> list[str]:
+        """Return the addresses in these keys' certificates that the person no longer has, and another does."""
+        certified: set[str] = set()
+        for revisions in records.read_valid(self.run.host.vault, [key.key_id for key in keys]).values():
+            certified.update(certificate_addresses.collect(revisions))
+        certified.difference_update(person.addresses)
+
+        own_ids = set(map(normalize, [person.id, *person.former_owners]))
+        foreign: set[str] = set()
+        for person_id, other in {**self.run.observed.people.by_id, **self.run.people}.items():
+            if person_id not in own_ids:
+                foreign |= certified.intersection(other.addresses)
+        return sorted(foreign)
 
     def _build_parcel(self, person: Person, delivery: Delivery) -> Parcel:
         vault = self.run.host.vault

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person im
     Person,
     Revocation,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import delivery_plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import delivery_plans, row_changes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import StaffList
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
@@ -39,13 +39,17 @@ def get_variable(kind: Cause) -> str:
     return f"keyops_people_{kind.value}"
 
 
-def resolve(names: Mapping[Cause, Sequence[str]], staff: StaffList, people: People) -> dict[str, Cause]:
+def resolve(
+    names: Mapping[Cause, Sequence[str]], staff: StaffList, people: People, confirmed: Collection[str] = ()
+) -> dict[str, Cause]:
     """Return the orders by normalized ID. ``names`` has IDs and current addresses.
 
     Raises:
         OptionError: A name may be mistyped, or a person has two orders.
     """
-    ids_by_name = _index_names(staff, people)
+    if not any(names.values()):
+        return {}
+    ids_by_name = _index_names(staff, people, confirmed)
     orders: dict[str, Cause] = {}
     for kind, given in names.items():
         for name in given:
@@ -56,10 +60,12 @@ def resolve(names: Mapping[Cause, Sequence[str]], staff: StaffList, people: Peop
     return orders
 
 
-def _index_names(staff: StaffList, people: People) -> dict[str, set[str]]:
+def _index_names(staff: StaffList, people: People, confirmed: Collection[str]) -> dict[str, set[str]]:
     """Return the people that each name may mean. An address means a leaver only if no other person has it."""
     addresses = {person_id: person.addresses for person_id, person in people.by_id.items()}
-    addresses.update({row.normalized_id: row.addresses for row in staff.rows})
+    for person_id, change in row_changes.classify(staff, people, times.now().date(), confirmed=confirmed).items():
+        if not change.is_held:  # a mixed row would lead to another person's keys
+            addresses[person_id] = change.row.addresses
     ids_by_name: dict[str, set[str]] = {}
     for person_id, own in addresses.items():
         for address in own:

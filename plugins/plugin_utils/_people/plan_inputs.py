@@ -31,6 +31,7 @@ class Wanted:
         orders: What the operator asks for named people, with the ``reason``.
         confirmed_departures: The number of departures that the operator has confirmed, or None.
         before: The keys from before this time are replaced if their certificates are a former CA's.
+        confirmed_rows: The rows that the operator has confirmed, although they seem to be mistakes.
         can_deliver: False if something is missing that only deliveries need. Only departures and orders then apply.
     """
 
@@ -41,6 +42,7 @@ class Wanted:
     reason: str = ""
     confirmed_departures: int | None = None
     before: datetime.datetime | None = None
+    confirmed_rows: Collection[str] = ()
     can_deliver: bool = True
 
 

@@ -8,7 +8,7 @@ For each person:
 
 1. Take note of what has happened on the station.
 2. Apply the row: names, addresses and former owners, a departure or a return. A row with a mistake applies nothing,
-   and neither does a missing one.
+   and neither does a missing one, or one that row_changes.py holds back.
 3. Apply the operator's order.
 4. Withdraw what the person must not get, or no longer needs.
 5. Start a delivery if a key is missing or due.
@@ -25,8 +25,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import c
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Person, Stage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import delivery_plans, identities, orders
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
+    delivery_plans,
+    identities,
+    orders,
+    row_changes,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.row_changes import Kind, RowChange
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
 
 #: More departures than this need a confirmation, if they are also more than this share of the list.
@@ -66,17 +72,26 @@ class Plan:
         rows: By normalized ID, the rows that have no mistake.
         mistakes: By the ID as it is written, or by any other label, what the operator must correct.
         vanished: The IDs of the people who have not left, and have no row.
+        changes: By normalized ID, what each readable row means.
     """
 
     people: Mapping[str, PersonPlan]
     rows: Mapping[str, Row]
     mistakes: Mapping[str, str] = field(default_factory=dict)
     vanished: Sequence[str] = ()
+    changes: Mapping[str, RowChange] = field(default_factory=dict)
 
 
 def plan(wanted: Wanted, observed: Observed) -> Plan:
     """Return the next state of every person."""
-    rows, mistakes = _select_rows(wanted, observed)
+    today = observed.now.date()
+    changes = row_changes.classify(wanted.staff, observed.people, today, observed.other_stations, wanted.confirmed_rows)
+    rows, mistakes = _select_rows(changes, wanted, observed)
+    for person_id, change in changes.items():
+        is_waiting = not wanted.can_deliver and change.kind in (Kind.JOINS, Kind.CHANGED, Kind.RETURNS)
+        if not change.is_held and (person_id not in rows or (is_waiting and person_id not in wanted.orders)):
+            changes[person_id] = RowChange(Kind.REFUSED, change.row)
+
     listed = {row.normalized_id for row in wanted.staff.rows}
     listed.update(normalize(mistake.person_id) for mistake in wanted.staff.mistakes)
 
@@ -91,18 +106,21 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
             plans[person_id] = _plan_person(person, row, person_id in listed, wanted, observed)
         if person_id not in listed and person_id not in observed.people.departed and not is_of_other_station:
             vanished.append(person.id)
-    return Plan(plans, rows, mistakes, sorted(vanished) if wanted.can_deliver else ())
+    return Plan(plans, rows, mistakes, sorted(vanished) if wanted.can_deliver else (), changes)
 
 
-def _select_rows(wanted: Wanted, observed: Observed) -> tuple[dict[str, Row], dict[str, str]]:
+def _select_rows(
+    changes: Mapping[str, RowChange], wanted: Wanted, observed: Observed
+) -> tuple[dict[str, Row], dict[str, str]]:
     """Return the rows that apply by normalized ID, and the mistakes of the others."""
     mistakes: dict[str, str] = {}
     for number, mistake in enumerate(wanted.staff.mistakes, start=1):
         label = mistake.person_id or f"unknown ({number})"
         mistakes[label] = f"{mistakes[label]}. {mistake.message}" if label in mistakes else mistake.message
 
-    rows = {row.normalized_id: row for row in wanted.staff.rows}
-    conflicts = identities.find_conflicts(wanted.staff.rows, observed.people, observed.hosts, observed.now.date())
+    mistakes.update({change.row.id: change.message for change in changes.values() if change.is_held})
+    rows = {person_id: change.row for person_id, change in changes.items() if not change.is_held}
+    conflicts = identities.find_conflicts(list(rows.values()), observed.people, observed.hosts, observed.now.date())
     for person_id, message in conflicts.items():
         mistakes[rows.pop(person_id).id] = message
 
@@ -177,7 +195,7 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
         person = delivery_plans.withdraw_stranded(person, observed)
     person = delivery_plans.withdraw_invalid(person, observed)
     if is_served and wanted.can_deliver:
-        person = delivery_plans.withdraw_outdated(person, wanted)
+        person = delivery_plans.withdraw_outdated(person, wanted, observed)
     person = delivery_plans.discard_unused_keys(person, observed)
 
     if is_served and wanted.can_deliver:  # 5
@@ -206,7 +224,7 @@ def _apply_row(person: Person, row: Row, wanted: Wanted, observed: Observed) -> 
         entries=tuple(wanted.entries) if wanted.can_deliver else person.entries,
         former_addresses=tuple(address for address in earlier if address not in row.addresses),
         former_owners=row.former_owners,
-        left=str(row.left) if has_left else "",
+        left=(person.left or str(row.left)) if has_left else "",
         current_from=person.next_number if has_left and person.deliveries else person.current_from,
     )
 

@@ -71,11 +71,16 @@ class Mistake:
 
 @dataclass(frozen=True)
 class StaffList:
-    """The people without a mistake, in the list's order, and the mistakes of the others."""
+    """The people without a mistake, in the list's order, and the mistakes of the others.
+
+    Attributes:
+        has_departures: False for a file without a column for them, in which a missing date means nothing.
+    """
 
     rows: Sequence[Row]
     mistakes: Sequence[Mistake]
     warnings: Sequence[str]
+    has_departures: bool = True
 
 
 @dataclass(frozen=True)
@@ -103,11 +108,12 @@ def read(source: object) -> StaffList:
         OptionError: The list as a whole is unusable.
     """
     label = _VARIABLE
+    has_departures = True
     try:
         if isinstance(source, str) and source.strip() and "\n" not in source:
             path = controller_paths.resolve(source)
             label = f"{_VARIABLE}: {path}"
-            records, warnings = _read_file(path)
+            records, warnings, has_departures = _read_file(path)
         elif isinstance(source, (list, tuple)):
             records, warnings = _read_dictionaries(source)
         else:
@@ -121,10 +127,10 @@ def read(source: object) -> StaffList:
         raise OptionError(f"{label}: {error}") from None
 
     rows, mistakes = _check_records(filled)
-    return StaffList(rows, mistakes, [f"{label}: {warning}" for warning in warnings])
+    return StaffList(rows, mistakes, [f"{label}: {warning}" for warning in warnings], has_departures)
 
 
-def _read_file(path: str) -> tuple[Iterator[_Record], list[str]]:
+def _read_file(path: str) -> tuple[Iterator[_Record], list[str], bool]:
     existing = safe_files.read_existing(path, _MAX_BYTES, follow_links=True)
     if existing is None:
         raise OptionError("it does not exist on the controller; a relative path starts where Ansible was started")
@@ -141,7 +147,7 @@ def _read_file(path: str) -> tuple[Iterator[_Record], list[str]]:
     warnings = staff_columns.list_warnings(table.columns)
     if not is_unicode:
         warnings.append("it is not UTF-8 and was read as Windows-1252; if names are wrong, save it as CSV UTF-8")
-    return map(_convert_csv_record, table.records), warnings
+    return map(_convert_csv_record, table.records), warnings, "left" in table.columns
 
 
 def _convert_csv_record(record: csv_tables.Record) -> _Record:

@@ -46,6 +46,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people as ledger_people
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
@@ -62,6 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     own_keys,
     plans,
     revoking,
+    row_changes,
     staff_list,
     standing_changes,
     summary,
@@ -180,14 +182,16 @@ def _prepare(task: _Task) -> PeopleRun:
         _require_safe_delivery(task, settings)
 
     now = times.now()
+    confirmed = set(map(normalize, params["confirm"]))
     wanted = Wanted(
         staff,
         {name: entry.fingerprint for name, entry in settings.entries.items()},
         due_dates.read_ahead(params["ahead"], now),
-        orders.resolve(names, staff, people),
+        orders.resolve(names, staff, people, confirmed),
         params["reason"] or "",
         params["departures"],
         before,
+        confirmed,
         can_deliver=not obstacles.errors,
     )
     expected = location_notes.find_expected(task.vault, task.host) if inspected else {}
@@ -390,6 +394,7 @@ def _report_plan(people_run: PeopleRun) -> None:
     plan = people_run.plan
     for label, message in plan.mistakes.items():
         people_run.record_problem(label, {"class": OptionError.__name__, "message": message})
+    people_run.warnings += row_changes.list_warnings(plan.changes.values())
     for planned in plan.people.values():
         people_run.warnings += planned.warnings
         if planned.problem:
@@ -423,6 +428,9 @@ def _report(people_run: PeopleRun) -> TaskResult:
     if people_run.changed and events:
         changes = [f"{event}: {', '.join(subjects)}\n" for event, subjects in events.items()]
         result["diff"] = [{"before": "", "after": "".join(changes), "after_header": "people"}]
+    compared = row_changes.build_diff(people_run.plan.changes, people_run.observed.people)
+    if compared["after"]:
+        result["diff"] = [compared, *result.get("diff", [])]
     failure = summary.build_failure(people_run)
     if failure:
         result["problem"] = {"msg": failure.message, "error_class": failure.error_class}

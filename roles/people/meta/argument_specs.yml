@@ -42,6 +42,10 @@ argument_specs:
       keyops_people_departures:
         description: Confirms exactly this many departures. Required for more than ten that are also over a tenth of the list.
         type: int
+      keyops_people_confirm:
+        description: IDs whose rows are right, although they have other people's addresses or contradict another station. Give it for one run.
+        type: list
+        elements: str
       keyops_people_resend:
         description: IDs or addresses of people whose file or password never arrived. They get new keys.
         type: list

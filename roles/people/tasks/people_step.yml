@@ -18,6 +18,7 @@
         before: "{{ keyops_rotate_before | default(omit, true) }}"
         keep_valid: "{{ keyops_people_keep_valid }}"
         departures: "{{ keyops_people_departures | default(omit, true) }}"
+        confirm: "{{ keyops_people_confirm | default([], true) }}"
         resend: "{{ keyops_people_resend | default([], true) }}"
         new_device: "{{ keyops_people_new_device | default([], true) }}"
         lost_device: "{{ keyops_people_lost_device | default([], true) }}"

@@ -4,8 +4,10 @@
 
 """The playbook ``people`` for each event in a person's life. The simulation's checks apply to every run as well."""
 
+import base64
 import datetime
 import itertools
+import json
 
 import pytest
 from simulation import history, runner
@@ -365,3 +367,34 @@ def test_an_order_for_a_device_names_the_keys_of_other_owners_again(staff_site):
     staff_site.take(employee)
     assert "former_owners" not in staff_site.run().screen
     assert "former_owners" in staff_site.run(**staff_site.order(employee, "new_device")).screen
+
+
+@pytest.mark.system
+def test_the_agents_are_told_of_a_key_whose_address_has_passed_on(staff_site):
+    person = staff_site.supply()
+    address = person.addresses[0]
+    person.set_addresses("new@example.com")
+    staff_site.staff.hire(address)
+
+    outcome = _succeed(staff_site, **staff_site.order(person, "new_device"))
+
+    caution = f"now another person's: {address}"
+    assert caution in outcome.screen
+    objects = staff_site.simulation.state.vault.objects
+    (request,) = [
+        content for path, content in objects.items() if path.startswith("requests/") and b"payload" in content
+    ]
+    assert caution in json.loads(base64.b64decode(json.loads(request)["payload"]))["reason"]
+
+
+@pytest.mark.system
+def test_a_corrected_address_withdraws_the_waiting_file(staff_site):
+    person = staff_site.staff.hire("outsider@example.com")
+    _succeed(staff_site)
+    person.set_addresses("corrected@example.com")
+
+    _succeed(staff_site, _CAREFULLY)
+
+    wrong, corrected = staff_site.list_parcels(person)
+    assert all(map(staff_site.is_revoked, staff_site.list_keys(wrong)))
+    assert staff_site.take(person) == [corrected]

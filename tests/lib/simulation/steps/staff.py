@@ -9,6 +9,7 @@ from __future__ import annotations
 import datetime
 
 from simulation import pki
+from simulation.checks.transition import require
 from simulation.choices import Choices, NotApplicable
 from simulation.faults import Fault
 from simulation.player.runs import Run
@@ -221,6 +222,22 @@ def pass_address(simulation: Simulation, choices: Choices) -> None:
     if simulation.run(NIGHTLY).succeeded:
         staff.hire(address)
         simulation.run(NIGHTLY, manner)
+
+
+@step("staff", weight=1)
+def swap_addresses(simulation: Simulation, choices: Choices) -> None:
+    """Run one night with two people's addresses exchanged by mistake, which must give neither a file."""
+    working = list_working(simulation)
+    first = choose_employee(choices, working if len(working) > 1 else [])
+    second = working[working.index(first) - 1]
+    if not simulation.run(NIGHTLY).succeeded:
+        return
+    released = len(simulation.state.released)
+    first.addresses, second.addresses = second.addresses, first.addresses
+    outcome = simulation.run(NIGHTLY)
+    first.addresses, second.addresses = second.addresses, first.addresses
+    is_held = not outcome.succeeded and len(simulation.state.released) == released
+    require(is_held, "people: mixed rows applied", f"{first.id} and {second.id}")
 
 
 @step("staff", weight=1)

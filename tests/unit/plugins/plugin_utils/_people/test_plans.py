@@ -6,8 +6,11 @@
 
 from __future__ import annotations
 
+import csv
 import datetime
+import io
 import itertools
+import random
 from dataclasses import replace
 
 import pytest
@@ -25,8 +28,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person im
     DeliveredKey,
     Stage,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names, orders, plans
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
+    file_names,
+    orders,
+    plans,
+    row_changes,
+    staff_list,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.row_changes import Kind
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Mistake, Row, StaffList
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import people_evidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
@@ -50,14 +60,19 @@ class Company:
         self.work = {}
         self.waiting = set()
         self.observed = {}
+        self.wanted = {}
+        self.has_departures = True
+        self.station = "station"
         self._key_ids = (f"{number:064x}" for number in itertools.count(1))
 
     def plan(self, order=None, reason="ticket 1", departures=None):
         self.now += datetime.timedelta(minutes=1)
-        staff = StaffList(self.rows, self.mistakes, [])
-        wanted = Wanted(staff, self.entries, datetime.timedelta(days=30), order or {}, reason, departures)
+        staff = StaffList(self.rows, self.mistakes, [], has_departures=self.has_departures)
+        wanted = Wanted(
+            staff, self.entries, datetime.timedelta(days=30), order or {}, reason, departures, **self.wanted
+        )
         station = {"time": times.format_time(self.now + self.skew), "work": self.work, "waiting": list(self.waiting)}
-        return plans.plan(wanted, Observed(self.now, "station", station, self.people, ["station"], **self.observed))
+        return plans.plan(wanted, Observed(self.now, self.station, station, self.people, ["station"], **self.observed))
 
     def store(self, plan):
         by_id = {**self.people.by_id, **{name: planned.after for name, planned in plan.people.items()}}
@@ -504,3 +519,181 @@ def test_old_unfinished_order_is_named_when_its_reason_recurs(company, days, is_
     later = company.now + datetime.timedelta(days=days)
     warning = orders.explain_repetition(company.people.by_id["007"], Cause.LOST_DEVICE, "ticket 1", later)
     assert ("of 2030-01-01" in warning) == is_named
+
+
+SWAPPED = [replace(ANNA, addresses=BEN.addresses), replace(BEN, addresses=ANNA.addresses)]
+CLEO = Row("9", "Cleo", ("cleo@example.com",))
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        SWAPPED,
+        [replace(ANNA, id="8"), replace(BEN, id="007")],
+        [replace(CLEO, id="007"), replace(ANNA, id="8"), replace(BEN, id="9")],
+        [replace(ANNA, id="8", left=PAST), replace(BEN, id="007")],
+    ],
+)
+def test_mixed_rows_apply_nothing_until_they_are_confirmed(company, rows):
+    company.rows = rows
+    plan = company.plan()
+    assert plan.mistakes.keys() == {row.id for row in rows}
+    assert all("keyops_people_confirm" in message for message in plan.mistakes.values())
+    assert all(planned.before == planned.after for planned in plan.people.values())
+
+    company.wanted["confirmed_rows"] = set(plan.mistakes)
+    assert not company.plan().mistakes
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        [ANNA, BEN, replace(CLEO, name="Anna")],
+        [replace(ANNA, left=PAST), replace(BEN, addresses=ANNA.addresses)],
+        [replace(ANNA, addresses=CLEO.addresses), replace(BEN, addresses=BEN.addresses + ANNA.addresses)],
+        [ANNA, BEN, replace(ANNA, id="1", left=PAST)],
+    ],
+    ids=["namesake", "leaver's address", "alias", "earlier employment"],
+)
+def test_ordinary_changes_need_no_confirmation(company, rows):
+    company.rows = rows
+    assert not company.plan().mistakes
+
+
+def test_address_in_a_mixed_row_does_not_redirect_an_order(company):
+    resolved = orders.resolve({Cause.LOST_DEVICE: ["ben@example.com"]}, StaffList(SWAPPED, [], []), company.people)
+    assert resolved == {"8": Cause.LOST_DEVICE}
+
+
+@pytest.mark.parametrize("has_departures", [False, True])
+def test_leaver_returns_only_if_the_list_has_departures_and_always_with_a_warning(company, has_departures):
+    company.rows[0] = replace(ANNA, left=PAST)
+    company.run()
+    company.rows[0] = ANNA
+    company.has_departures = has_departures
+    plan = company.plan()
+    assert is_idle(plan) != has_departures
+    (warning,) = row_changes.list_warnings(plan.changes.values())
+    assert "007" in warning
+
+
+@pytest.mark.parametrize("stage", [Stage.STARTED, Stage.READY])
+def test_case_of_a_name_gives_no_new_keys(stage):
+    company = Company(ANNA)
+    company.run(stage=stage)
+    company.rows[0] = replace(ANNA, name="ANNA")
+    plan = company.plan()
+    assert not list_started(plan)
+    assert plan.people["007"].after.name == "ANNA"
+    diff = row_changes.build_diff(plan.changes, company.people)
+    assert diff["after"] == f"007 ANNA <anna@example.com>: {Kind.RESPELLED.value}\n"
+
+
+def test_history_for_a_former_address_starts_again_and_revokes_nothing(company):
+    anna = company.people.by_id["007"]
+    history = replace(anna.deliveries[0], number=2, cause=Cause.HISTORY, stage=Stage.READY, file="f", waiting=("f",))
+    company.people.by_id["007"] = anna.with_delivery(history)
+    company.waiting.add("f")
+    company.rows[0] = replace(ANNA, addresses=CLEO.addresses)
+    plan = company.plan()
+    assert list_started(plan) == {"007": [(Cause.HISTORY, ()), (Cause.CHANGED, BOTH)]}
+    assert not list_revocations(plan)
+
+
+@pytest.mark.parametrize("change", [{"left": PAST}, {"name": "Anne"}])
+def test_contradicting_stations_settle_and_report_it(change):
+    company = Company(ANNA).settle()
+    lists = {"station": [replace(ANNA, **change)], "branch": [ANNA]}
+    night = []
+    for station in [*lists] * 3:
+        company.station = station
+        company.rows = lists[station]
+        company.observed["other_stations"] = lists.keys() - {station}
+        night = [*night[-1:], company.run()]
+    assert not any(map(list_started, night))
+    assert [plan.changes["007"].kind for plan in night].count(Kind.CONTRADICTED) == 1
+
+
+def format_list(table):
+    text = io.StringIO()
+    csv.writer(text).writerows(table)
+    return text.getvalue()
+
+
+def damage_list(table, rng):
+    """Return the text of a list after one slip."""
+    header, *rows = [list(row) for row in table]
+    column = rng.randrange(len(header))
+    slip = rng.choice(["sort", "sort", "drop", "zeros", "cut"])
+    if slip == "sort":
+        for row, cell in zip(rows, sorted((row[column] for row in rows), reverse=rng.random() < 0.5)):
+            row[column] = cell
+    elif slip == "drop":
+        for row in (header, *rows):
+            del row[column]
+    elif slip == "zeros":
+        for row in rows:
+            row[0] = row[0].lstrip("0")
+    text = format_list([header, *rows])
+    return text[: rng.randrange(len(text))] if slip == "cut" else text
+
+
+class Nights:
+    """Runs on the text of a list. ``valid`` has, by the ID of each unrevoked key, its owner's ID."""
+
+    def __init__(self, path, table):
+        self.company = Company()
+        self.valid = {}
+        self._path = path
+        self._true_ids = {(name, (address,)): person_id for person_id, name, address, _left in table}
+
+    def run(self, text, is_taken=True):
+        company = self.company
+        self._path.write_text(text)
+        try:
+            staff = staff_list.read(str(self._path))
+        except OptionError:  # the whole list is refused, and nothing changes
+            return None
+        company.rows = staff.rows
+        company.mistakes = staff.mistakes
+        company.has_departures = staff.has_departures
+        leavers = company.people.departed
+        plan = company.run()
+        warnings = " ".join(row_changes.list_warnings(plan.changes.values()))
+
+        for person_id in list_started(plan):
+            delivery = company.people.by_id[person_id].deliveries[-1]
+            recipient = self._true_ids.get((delivery.name, delivery.addresses), person_id)
+            assert recipient.lstrip("0") == person_id.lstrip("0"), "a history has another person's key"
+            assert recipient not in leavers or recipient in warnings, "a leaver gets a key without a warning"
+            self.valid.update({key.key_id: person_id for key in delivery.keys})
+        for planned in plan.people.values():
+            ended = {revocation.key_id for revocation in planned.after.revocations}
+            if planned.row and planned.after.left and not planned.before.left:
+                ended |= planned.after.list_delivered_key_ids()
+            self.valid = {key_id: owner for key_id, owner in self.valid.items() if key_id not in ended}
+        if is_taken:
+            company.waiting.clear()
+        return plan
+
+
+@pytest.mark.system(except_first=40)
+@pytest.mark.parametrize("seed", range(300))
+def test_one_damaged_night_mixes_no_history_and_leaves_no_leaver_valid(tmp_path, seed):
+    rng = random.Random(seed)
+    size = rng.randint(3, 9)
+    numbers = zip(*(rng.sample(range(1, 200), size) for _column in range(3)))
+    rows = [[f"{number:03}", f"Name {name}", f"p{box}@example.com", ""] for number, name, box in numbers]
+    table = [["id", "name", "email", "left"], *rows]
+    nights = Nights(tmp_path / "staff.csv", rows)
+    nights.run(format_list(table[:-1] if rng.random() < 0.5 else table))
+    for row in rng.sample(rows[:-1], rng.randint(0, 2)):
+        row[3] = "2020-01-31"
+    if rng.random() < 0.7:  # otherwise the departures and the joiner are new in the damaged list
+        nights.run(format_list(table))
+
+    nights.run(damage_list(table, rng), is_taken=rng.random() < 0.5)
+    nights.run(format_list(table))
+
+    leavers = {row[0] for row in rows if row[3]}
+    assert leavers.isdisjoint(nights.valid.values())
