@@ -65,12 +65,12 @@ def read_addresses(cell: object) -> tuple[str, ...]:
         words += re.findall(r"[^,;|\s]+", _NAMED_ADDRESS.sub(r" \1\2 ", text))
     _check_count("email", words)
 
-    addresses = []
+    addresses: dict[str, str] = {}
     invalid = []
     for word in words:
         address = purpose_names.parse_address(_ADDRESS_PREFIX.sub("", word))
         if address and "." in address.value.partition("@")[2] and len(address.value) <= _MAX_ADDRESS_LENGTH:
-            addresses.append(address.value.lower())
+            addresses.setdefault(address.value.lower(), address.value)
         else:
             invalid.append(repr(word[:_MAX_ADDRESS_LENGTH]))
     if invalid:
@@ -78,7 +78,7 @@ def read_addresses(cell: object) -> tuple[str, ...]:
             f"email: a certificate cannot have {', '.join(invalid)}; write name@example.com, with only ASCII before "
             "the @, and separate addresses with semicolons"
         )
-    return tuple(dict.fromkeys(addresses))
+    return tuple(addresses.values())
 
 
 def read_left(cell: object) -> datetime.date | None:

@@ -46,6 +46,8 @@ class Row:
     Attributes:
         addresses: Distinct, in lower case, and valid in a certificate. Only a person who has left may lack them, or
             the name.
+        written_addresses: The same addresses with the list's capitals. In both, the main one is first.
+        upn: The user principal name, if that column is mapped and filled in.
     """
 
     id: str
@@ -54,6 +56,8 @@ class Row:
     left: datetime.date | None = None
     former_owners: tuple[str, ...] = ()
     profile: str = staff_cells.DEFAULT_PROFILE
+    written_addresses: tuple[str, ...] = field(default=(), compare=False)
+    upn: str = ""
 
     @property
     def normalized_id(self) -> str:
@@ -224,7 +228,8 @@ def _parse_record(record: _Record, today: datetime.date) -> tuple[Row | None, li
             problems.append(f"{column}: it is empty, but certificates need it; fill it in, or remove the row")
     if problems:
         return None, problems
-    values["addresses"] = values.pop("email")
+    values["written_addresses"] = values.pop("email")
+    values["addresses"] = tuple(address.lower() for address in values["written_addresses"])
     return Row(**values), []
 
 
