@@ -18,6 +18,9 @@ options:
   people:
     description: The variable C(keyops_people).
     type: raw
+  columns:
+    description: The variable C(keyops_people_columns).
+    type: raw
   keys:
     description: The variable C(keyops_people_keys).
     type: list
@@ -162,6 +165,7 @@ ARGUMENT_SPEC = {
     **_options.STATE_DIR,
     **_options.POLICY,
     "people": {"type": "raw"},
+    "columns": {"type": "raw"},
     "keys": _options.DECLARED_KEYS["keys"],
     "issuer": _options.DECLARED_KEYS["issuer"],
     "passwords_to": {"type": "str", "no_log": False},

@@ -82,7 +82,7 @@ def _decode_text(content: bytes) -> tuple[str, list[str]]:
 
 
 def _find_table(text: str) -> csv_tables.Table:
-    table = csv_tables.find_table(text, _REQUIRED_COLUMNS)
+    table = csv_tables.find_table(text, set(_REQUIRED_COLUMNS).issubset)
     if table is None:
         raise OptionError(
             "it has no header with the columns file and password; add a first line that names its columns, such as "

@@ -12,7 +12,7 @@ import codecs
 import csv
 import io
 import re
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from itertools import islice
 
@@ -43,18 +43,26 @@ class Record:
         line: The line on which it begins.
         cells: Its cells as written, by the name of their column.
         has_surplus: Whether it has text beyond the header's last column, so that its cells may be shifted.
+        is_short: Whether it has fewer cells than the header.
     """
 
     line: int
     cells: dict[str, str] = field(repr=False)
     has_surplus: bool
+    is_short: bool
 
 
 @dataclass(frozen=True)
 class Table:
-    """The header's line and column names, and the rows below it. Reading a row may raise OptionError."""
+    """A header and the rows below it. Reading a row may raise OptionError.
+
+    Attributes:
+        headers: The header's cells as written.
+        columns: The same as column names, which are in lower case.
+    """
 
     header_line: int
+    headers: list[str]
     columns: list[str]
     records: Iterator[Record]
 
@@ -73,25 +81,20 @@ def decode_text(content: bytes) -> tuple[str, bool]:
     return content.decode("cp1252", "replace"), False
 
 
-def find_table(text: str, required: Collection[str], rename: Callable[[list[str]], list[str]] = list) -> Table | None:
-    """Return the table whose header is the first line with the required columns, or None.
-
-    Args:
-        rename: Converts a line's normalized cells to the names of the columns.
-    """
+def find_table(text: str, is_header: Callable[[list[str]], bool]) -> Table | None:
+    """Return the table below the first line whose column names satisfy ``is_header``, or None."""
     lines = io.StringIO(text.rstrip("\x1a"), newline="")
     for number, line in enumerate(islice(lines, _MAX_HEADER_LINE), start=1):
         for delimiter in _DELIMITERS:
-            if not set(required).issubset(rename(_normalize_column_names(line.split(delimiter)))):
+            if not is_header(_normalize_column_names(line.split(delimiter))):
                 continue
 
             # Parse the line again as CSV, because a quoted name may contain the delimiter.
             _line, cells = next(_parse_lines(iter([line]), number, delimiter, skips_spaces=True, is_strict=False))
-            header = _normalize_column_names(cells)
-            columns = rename(header)
-            if set(required).issubset(columns):
+            columns = _normalize_column_names(cells)
+            if is_header(columns):
                 rows = _parse_lines(lines, number + 1, delimiter, skips_spaces=f"{delimiter} " in line, is_strict=True)
-                return Table(number, columns, _build_records(rows, header, columns))
+                return Table(number, [cell.strip() for cell in cells], columns, _build_records(rows, columns))
     return None
 
 
@@ -132,12 +135,12 @@ def _parse_lines(
         ) from None
 
 
-def _build_records(rows: Iterator[tuple[int, list[str]]], header: list[str], columns: list[str]) -> Iterator[Record]:
+def _build_records(rows: Iterator[tuple[int, list[str]]], columns: list[str]) -> Iterator[Record]:
     """Yield the rows with their column names, skipping repetitions of the header."""
     for line, cells in rows:
-        if _normalize_column_names(cells) != header:
+        if _normalize_column_names(cells) != columns:
             has_surplus = any(cell.strip() for cell in cells[len(columns) :])
-            yield Record(line, dict(zip(columns, cells)), has_surplus)
+            yield Record(line, dict(zip(columns, cells)), has_surplus, is_short=len(cells) < len(columns))
 
 
 def _normalize_column_names(cells: list[str]) -> list[str]:

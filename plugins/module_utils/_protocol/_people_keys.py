@@ -77,6 +77,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     """The module's options. The station receives only ``state_dir`` and ``directory``."""
 
     people: object
+    columns: object
     keys: list[dict[str, Any]] | None
     issuer: object
     passwords_to: str | None

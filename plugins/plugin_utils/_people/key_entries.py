@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import entry_policy
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_cells import MAX_COMMON_NAME_BYTES
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import item_mistakes
 
@@ -40,8 +41,6 @@ _PERSONAL_ATTRIBUTES = ("2.5.4.3", "1.2.840.113549.1.9.1")
 #: With these, an editor of the list could obtain the certificate of a server, or answer for the CA.
 _SERVER_PURPOSES = ("serverAuth", "secureShellServer", "pkinitKdc", "OCSPSigning")
 _PURPOSE_NAMES = {oid: name for name, oid in usages.EXTENDED_KEY_USAGES.items()}
-#: ub-common-name (RFC 5280 appendix A.1). Some CAs count bytes.
-_MAX_COMMON_NAME_BYTES = 64
 _MAX_NAME_LENGTH = 64
 _SAMPLE_PERSON = Row("sample", "Sample Person", ("sample@example.com",))
 _SAMPLE_STEM = "/sample/entry"
@@ -243,7 +242,7 @@ def _build_item(options: Mapping[str, Any], row: Row, stem: str) -> dict[str, An
 
 def _build_personal_subject(row: Row) -> dict[str, str]:
     for text in (row.name, *row.addresses):
-        if 0 < len(text.encode()) <= _MAX_COMMON_NAME_BYTES:
+        if 0 < len(text.encode()) <= MAX_COMMON_NAME_BYTES:
             return {"CN": text}
     return {"emailAddress": row.addresses[0]}
 

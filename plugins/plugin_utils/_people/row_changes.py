@@ -36,7 +36,7 @@ class Kind(enum.Enum):
     CHANGED = "new name or address, and new keys"
     LEAVES = "leaves"
     RETURNS = "returns"
-    STAYS_AWAY = "does not return, because the list has no departures"
+    STAYS_AWAY = "does not return, because the row cannot show a departure"
     MIXED = "not applied, because it may describe another person"
     REFUSED = "not applied; see the error"
     CONTRADICTED = "not applied, because another station's list contradicts it"
@@ -93,7 +93,7 @@ def _is_namesake(first: Person | Delivery | Row, second: Person | Delivery | Row
 def _classify_known(person: Person, row: Row, today: datetime.date, has_departures: bool) -> RowChange:
     if has_left(row, today):
         return RowChange(Kind.UNCHANGED if person.left else Kind.LEAVES, row)
-    if person.left and not has_departures:
+    if person.left and (row.is_cut_off or not has_departures):
         return RowChange(Kind.STAYS_AWAY, replace(row, left=datetime.date.min))
     if person.left:
         warning = f"{person.id} had left on {person.left}, and returns with new keys. If that is wrong, correct the row"
@@ -235,7 +235,7 @@ def _explain_mixture() -> str:
 def list_warnings(changes: Collection[RowChange]) -> list[str]:
     """Return the warnings about rows that are applied."""
     warnings = [change.message for change in changes if change.message and not change.is_held]
-    away = [change.row.id for change in changes if change.kind is Kind.STAYS_AWAY]
+    away = [change.row.id for change in changes if change.kind is Kind.STAYS_AWAY and not change.row.is_cut_off]
     if away:
         warnings.append(
             "the list has no column for departures, so nobody leaves, and those who have left do not return: "

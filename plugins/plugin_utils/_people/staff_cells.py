@@ -12,6 +12,7 @@ from __future__ import annotations
 import datetime
 import re
 import unicodedata
+from collections.abc import Collection
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import PROFILES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
@@ -20,6 +21,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import pur
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import staff_dates
 
 DEFAULT_PROFILE = "windows"
+#: ub-common-name (RFC 5280 appendix A.1). Some CAs count bytes.
+MAX_COMMON_NAME_BYTES = 64
 #: An ID is part of file names.
 _MAX_ID_BYTES = 64
 #: The limit of a key owner's name.
@@ -33,6 +36,21 @@ _FORMULA_ERROR = re.compile(r"#(N/A|NV|NAME\?|[A-Z/0]+!|#+)")
 #: An address with a display name, as mail programs copy it.
 _NAMED_ADDRESS = re.compile(r"(?<![^,;\s])[^<>@;]{0,200}<([^<>]*)>|<([^<>]*)>")
 _ADDRESS_PREFIX = re.compile(r"^(mailto|smtp):", re.IGNORECASE)
+#: An entry of proxyAddresses that is not for mail. It may contain separators, so it ends only where another begins.
+_OTHER_PROXY_ADDRESS = re.compile(
+    r"(?<![^,;|\s])(x400|x500|sips?|spo|eum|ex|fax|ms|ccmail|notes|gwise):.*?"
+    r"(?=[,;|\s]((?!dda:)\w+:|[^,;|\s=]+@)|$)",
+    re.IGNORECASE | re.MULTILINE,
+)
+_UPN = re.compile(r"[^@\s,;:<>\\?]+@[\w-]+(\.[\w-]+)*")
+_TRUE = ("true", "yes", "y", "1")
+_FALSE = ("false", "no", "n", "0")
+_PRESENT = ("active", "enabled", "leave", "on leave", "onboarding")
+_GONE = ("inactive", "disabled", "deactivated", "suspended", "archived", "terminated", "retired", "left")
+#: The flag ACCOUNTDISABLE of Active Directory's userAccountControl.
+_ACCOUNT_DISABLED = 0x2
+#: Export-Csv writes a question mark for a letter outside ASCII, and csvde the whole name in hexadecimal.
+_LOST_LETTERS = re.compile(r"\?|X'[0-9a-fA-F]+'")
 
 
 def list_values(cell: object) -> list[object]:
@@ -53,17 +71,31 @@ def read_id(cell: object) -> str:
     return text
 
 
-def read_name(cell: object) -> str:
-    """Return the name, which may be empty."""
-    return _read_single("name", cell)
+def read_name(*cells: object) -> str:
+    """Return the name that these cells have together, which may be empty."""
+    parts = [_read_single("name", cell) for cell in cells]
+    return _read_single("name", " ".join(parts))
 
 
-def read_addresses(cell: object) -> tuple[str, ...]:
-    """Return the distinct addresses, in the form that certificates have."""
+def is_garbled(name: str) -> bool:
+    """Return whether a name has lost letters, or is UTF-8 that was once read as Windows-1252."""
+    if _LOST_LETTERS.search(name):
+        return True
+    try:
+        return name.encode("cp1252").decode("utf-8") != name
+    except UnicodeError:
+        return False
+
+
+def read_addresses(*cells: object) -> tuple[str, ...]:
+    """Return the distinct addresses, in the form that certificates have. One marked ``SMTP:`` is first."""
+    texts = [text for cell in cells for text in _read_texts("email", cell)]
     words = []
-    for text in _read_texts("email", cell):
-        words += re.findall(r"[^,;|\s]+", _NAMED_ADDRESS.sub(r" \1\2 ", text))
+    for text in texts:
+        mail_entries = _OTHER_PROXY_ADDRESS.sub("", text)
+        words += re.findall(r"[^,;|\s]+", _NAMED_ADDRESS.sub(r" \1\2 ", mail_entries))
     _check_count("email", words)
+    words.sort(key=lambda word: not word.startswith("SMTP:"))
 
     addresses: dict[str, str] = {}
     invalid = []
@@ -81,10 +113,33 @@ def read_addresses(cell: object) -> tuple[str, ...]:
     return tuple(addresses.values())
 
 
-def read_left(cell: object) -> datetime.date | None:
+def read_left(cell: object, notations: Collection[staff_dates.Notation]) -> datetime.date | None:
     """Return the date of the departure, if there is one."""
     text = _read_single("left", cell)
-    return staff_dates.parse(text) if text else None
+    return staff_dates.parse(text, notations) if text else None
+
+
+def read_is_gone(column: str, cell: object, has_flags: bool) -> bool:
+    """Return whether the column ``enabled`` or ``disabled`` shows a departure. userAccountControl ``has_flags``."""
+    text = _read_single(column, [str(value) for value in list_values(cell)]).lower()
+    if has_flags and text.isdecimal():
+        return bool(int(text) & _ACCOUNT_DISABLED)
+    gone, present = (_FALSE, _TRUE) if column == "enabled" else (_TRUE, (*_FALSE, ""))
+    if text in (*gone, *_GONE):
+        return True
+    if text in (*present, *_PRESENT):
+        return False
+    raise OptionError(
+        f"{column}: {text!r} does not say whether the person has left; write true, false, active or inactive"
+    )
+
+
+def read_upn(cell: object) -> str:
+    """Return the user principal name, which may be empty."""
+    text = _read_single("upn", cell)
+    if text and not (_UPN.fullmatch(text) and text.isprintable()):
+        raise OptionError(f"upn: {text!r} is not a user principal name; write user@domain, or leave it empty")
+    return text
 
 
 def read_former_owners(cell: object) -> tuple[str, ...]:

@@ -2,12 +2,14 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Read the date of a departure. A departure revokes keys, so a date with two readings is refused."""
+"""Read the date of a departure. A departure revokes keys, so the order of day and month is never guessed."""
 
 from __future__ import annotations
 
 import datetime
 import re
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 
@@ -25,10 +27,19 @@ _MONTHS = (
     "november",
     "december",
 )
-#: Databases and spreadsheets write the start of their calendar, such as 1900-01-01 or 1970-01-01, for "no date".
+#: Databases and spreadsheets write the start of their calendar for "no date". A time zone may move it back a day.
+_CALENDAR_START = re.compile(r"(0001|1601|1753|1900|1904|1970)-01-01|(1600|1899|1969)-12-31|1899-12-30")
 _FIRST_YEAR = 1971
+#: The number is the largest FILETIME, which Active Directory has for "never".
+_NO_END = re.compile(
+    r"[-0./ \u2013\u2014]+|[<(]?(never|none|null|not set)[>)]?|n/?a|\\n|no end( date)?|indefinite|9223372036854775807"
+)
+#: Active Directory's accountExpires counts tenths of microseconds.
+_FILETIME = re.compile(r"\d{18}")
+_FILETIME_START = datetime.date(1601, 1, 1)
+_FILETIME_DAY = 24 * 3600 * 10**7
 _TIME_OF_DAY = re.compile(r"(t|,? )\d\d?:\d\d(:\d\d(\.\d+)?)? ?([ap]m)? ?(z|utc|[+-]\d\d(:?\d\d)?)?$")
-_YEAR_LAST = re.compile(r"(?P<first>\d\d?)[-/.] ?(?P<second>\d\d?)[-/.] ?(?P<year>\d{4})")
+_YEAR_LAST = re.compile(r"(?P<first>\d\d?)(?P<separator>[-/.]) ?(?P<second>\d\d?)[-/.] ?(?P<year>\d{4})")
 _UNAMBIGUOUS = (
     re.compile(r"(?P<year>\d{4})[-/.](?P<month>\d\d?)[-/.](?P<day>\d\d?)"),
     re.compile(r"(?P<year>\d{4})(?P<month>\d\d)(?P<day>\d\d)(\d{6}(\.\d+)?z)?"),  # also LDAP's GeneralizedTime
@@ -38,25 +49,67 @@ _UNAMBIGUOUS = (
 _REMEDY = "write it as YYYY-MM-DD, or leave it empty for a person who stays"
 
 
-def parse(text: str) -> datetime.date:
-    """Return the date in a cell of the column ``left``, ignoring a time of day, or raise OptionError."""
-    readings = _list_readings(_TIME_OF_DAY.sub("", text.lower()))
+class Notation(NamedTuple):
+    """A way to write a date with the year last. Dates with another separator may come from another source."""
+
+    separator: str
+    is_day_first: bool
+
+
+def find_notations(texts: Iterable[str]) -> set[Notation]:
+    """Return the notations that a column proves, through dates that have no other reading."""
+    notations: set[Notation] = set()
+    for text in texts:
+        readings = _read_year_last(_strip_time(text))
+        if len(readings) == 1:
+            notations.update(readings)
+    return notations
+
+
+def parse(text: str, notations: Collection[Notation]) -> datetime.date | None:
+    """Return the date in a cell of a column with these notations, or None for "no end", or raise OptionError."""
+    day = _strip_time(text)
+    if _NO_END.fullmatch(day):
+        return None
+    readings = _list_readings(day, notations)
     if not readings:
         raise OptionError(f"left: {text!r} is not a date with a year of four digits; {_REMEDY}")
     if len(readings) > 1:
         raise OptionError(f"left: {text!r} is ambiguous; write {' or '.join(map(str, sorted(readings)))}")
 
     date = readings.pop()
+    if _CALENDAR_START.fullmatch(date.isoformat()):
+        return None
     if date.year < _FIRST_YEAR:
         raise OptionError(f"left: {text!r} looks like a placeholder for no date; {_REMEDY}")
     return date
 
 
-def _list_readings(text: str) -> set[datetime.date]:
+def _strip_time(text: str) -> str:
+    return _TIME_OF_DAY.sub("", " ".join(text.lower().split()))
+
+
+def _read_year_last(text: str) -> dict[Notation, datetime.date]:
+    match = _YEAR_LAST.fullmatch(text)
+    if not match:
+        return {}
+    first, separator, second, year = match.groups()
+    readings = {
+        Notation(separator, is_day_first=True): _build_date(year, second, first),
+        Notation(separator, is_day_first=False): _build_date(year, first, second),
+    }
+    return {notation: date for notation, date in readings.items() if date}
+
+
+def _list_readings(text: str, notations: Collection[Notation]) -> set[datetime.date]:
+    if readings := _read_year_last(text):
+        proven = {date for notation, date in readings.items() if notation in notations}
+        return proven or set(readings.values())
+    if _FILETIME.fullmatch(text):
+        last_valid_instant = int(text) - 1
+        return {_FILETIME_START + datetime.timedelta(days=last_valid_instant // _FILETIME_DAY)}
+
     candidates = []
-    if match := _YEAR_LAST.fullmatch(text):
-        candidates.append(_build_date(match["year"], match["first"], match["second"]))
-        candidates.append(_build_date(match["year"], match["second"], match["first"]))
     for pattern in _UNAMBIGUOUS:
         if match := pattern.fullmatch(text):
             candidates.append(_build_date(match["year"], match["month"], match["day"]))

@@ -165,7 +165,7 @@ def _prepare(task: _Task) -> PeopleRun:
         obstacles.errors.append(OptionError(params["obstacle"]))
     staff = StaffList([], [], [])
     with obstacles:
-        staff = staff_list.read(params["people"])
+        staff = staff_list.read(params["people"], params["columns"])
     settings, warnings = _read_settings(task, obstacles)
     warnings += staff.warnings
 

@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     help_desk,
     identities,
     key_entries,
+    staff_columns,
     staff_list,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.key_entries import KeyEntry
@@ -27,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.findi
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.public_values import has_gaps, is_gap
 
 LIST = "keyops_people"
+COLUMNS = "keyops_people_columns"
 KEYS = "keyops_people_keys"
 PASSWORDS_TO = "keyops_people_passwords_to"
 PLAINTEXT_PAGES = "keyops_people_plaintext_pages"
@@ -43,13 +45,16 @@ class CheckedEntries:
     issuers: list[object] = field(default_factory=list)
 
 
-def check_list(source: object, hosts: Collection[str]) -> Findings:
-    """Check the value of ``keyops_people``. ``hosts`` are the names of the inventory's hosts."""
+def check_list(source: object, columns: object, hosts: Collection[str]) -> Findings:
+    """Check ``keyops_people`` and its mapping. ``hosts`` are the names of the inventory's hosts."""
     findings = Findings()
-    if has_gaps(source):
+    if has_gaps(columns):
         return findings
     with findings.collect(LIST):
-        staff = staff_list.read(source)
+        if has_gaps(source):
+            staff_columns.read_mapping(columns)
+            return findings
+        staff = staff_list.read(source, columns)
         findings.mistakes += [mistake.message for mistake in staff.mistakes]
         findings.warnings += staff.warnings
         conflicts = identities.find_conflicts(staff.rows, People({}), hosts, times.now().date())

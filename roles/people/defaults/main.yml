@@ -2,6 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
+keyops_people_columns: {}
 keyops_people_keys: [{purpose: smime_encryption}]
 keyops_people_plaintext_pages: false
 keyops_people_keep_valid: false

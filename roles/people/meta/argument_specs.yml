@@ -19,6 +19,12 @@ argument_specs:
           - The columns are C(id), C(name) and C(email), and optionally C(left), C(former_owners) and C(profile).
         type: raw
         required: true
+      keyops_people_columns:
+        description:
+          - For each column, its header in the file or its key in the dictionaries. C(name) and C(email) may have a list of them.
+          - The columns C(enabled), C(disabled) and C(upn) are read only if they are mapped.
+        type: dict
+        default: {}
       keyops_people_keys:
         description: The keys of each person. An entry takes those options of C(keyops_keys) that describe a key and its certificate.
         type: list

@@ -10,6 +10,7 @@
     inputs:
       options:
         people: "{{ keyops_people }}"
+        columns: "{{ keyops_people_columns }}"
         keys: "{{ keyops_people_keys }}"
         issuer: "{{ keyops_issuer }}"
         plaintext_pages: "{{ keyops_people_plaintext_pages }}"

@@ -39,7 +39,8 @@ NAMED = """
     depositor_certificate destroyer_vault disks efs efs_packages expected_heads expected_owner exports freeze_id
     has_tokens host hosts import_dir import_list key_id key_owner keys log_signing_certificates lost_agent
     migrate_destination migrate_source minimum_threshold new_agents new_threshold officer_vault on_refusal
-    package_index packages people people_keep_valid people_keys people_plaintext_pages post_quantum prover purpose
+    package_index packages people people_columns
+    people_keep_valid people_keys people_plaintext_pages post_quantum prover purpose
     reason recipient recovery_groups remove_delivered report_dir request_disk request_id request_key_ids request_keys
     request_places requester_certificate requester_key requester_passphrase requester_pin reuse_process
     rotate_ahead rotate_keep

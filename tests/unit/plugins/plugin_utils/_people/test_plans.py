@@ -565,6 +565,15 @@ def test_address_in_a_mixed_row_does_not_redirect_an_order(company):
     assert resolved == {"8": Cause.LOST_DEVICE}
 
 
+def test_row_that_is_cut_off_brings_no_leaver_back(tmp_path):
+    nights = Nights(tmp_path / "staff.csv", [])
+    text = "id,name,email,left\n1,Anna,anna@example.com"
+    nights.run(f"{text},\n")
+    nights.run(f"{text},2020-01-31\n")
+    assert is_idle(nights.run(text))
+    assert list_started(nights.run(f"{text}\n"))
+
+
 @pytest.mark.parametrize("has_departures", [False, True])
 def test_leaver_returns_only_if_the_list_has_departures_and_always_with_a_warning(company, has_departures):
     company.rows[0] = replace(ANNA, left=PAST)

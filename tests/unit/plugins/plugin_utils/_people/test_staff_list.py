@@ -93,7 +93,7 @@ def test_a_date_with_one_reading_is_accepted(text: str) -> None:
         ({"left": "31/01/24"}, "YYYY-MM-DD"),
         ({"left": "2024-02-30"}, "YYYY-MM-DD"),
         ({"left": 45322}, "YYYY-MM-DD"),
-        ({"left": "1900-01-01"}, "placeholder"),
+        ({"left": "1900-01-05"}, "placeholder"),
         ({"left": True}, "give a date"),
         ({"left": "9999-12-31", "email": None}, "email: it is empty"),
         ({"id": "1.23E+5"}, "format the column as text"),
@@ -145,7 +145,7 @@ def test_all_mistakes_are_reported_with_their_lines(tmp_path: Path) -> None:
 def test_departures_in_another_column_are_not_ignored_in_silence(tmp_path: Path) -> None:
     staff = read(tmp_path, "id,name,email,Leaving date\n1,A,a@example.com,2024-01-31\n")
     assert staff.rows[0].left is None
-    assert "rename it left" in staff.warnings[0]
+    assert "{left: 'Leaving date'}" in staff.warnings[0]
 
 
 @pytest.mark.parametrize(
