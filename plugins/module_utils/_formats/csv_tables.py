@@ -31,6 +31,8 @@ _ENCODINGS_BY_BOM = {
 }
 #: The first bytes of XLSX and ODS files, and those of XLS files and any workbook with a password.
 _WORKBOOK_SIGNATURES = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
+#: Matches where a formula could begin. A spreadsheet that expects another delimiter also begins a cell after that.
+_FORMULA = re.compile(r"""(^|[;,])(?=[\s"]*[=+\-@])""")
 #: The formula with which Excel keeps the leading zeros of a cell.
 _TEXT_FORMULA = re.compile(r'="(.*)"')
 
@@ -96,6 +98,11 @@ def find_table(text: str, is_header: Callable[[list[str]], bool]) -> Table | Non
                 rows = _parse_lines(lines, number + 1, delimiter, skips_spaces=f"{delimiter} " in line, is_strict=True)
                 return Table(number, [cell.strip() for cell in cells], columns, _build_records(rows, columns))
     return None
+
+
+def escape_formulas(text: str) -> str:
+    """Return a cell's text with an apostrophe before anything that a spreadsheet would evaluate."""
+    return _FORMULA.sub(r"\1'", text)
 
 
 def clean_cell(cell: str) -> str:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 import re
+import stat
 from dataclasses import dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -111,6 +112,15 @@ def check_delivered_path(path: str) -> None:
     is_plain = os.path.isabs(path) and os.path.normpath(path) == path and "\0" not in path
     if not is_plain or subdirectory not in (FILES, PAGES) or not path.endswith(_SUFFIXES[subdirectory]):
         raise StateError(f"{path!r} is not the path of a person's file or page, so it is left alone")
+
+
+def choose_mode(directory: str) -> int:
+    """Return the mode of a new file: its group may read it only if the directory passes on its own group."""
+    try:
+        mode = os.stat(directory).st_mode
+    except OSError as error:
+        raise safe_directories.explain_error(error, directory) from error
+    return 0o640 if mode & stat.S_ISGID and mode & stat.S_IXGRP else 0o600
 
 
 def exists_in(directory: int, name: str, path: str) -> bool:

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import stat
 from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import held_requests
@@ -24,6 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._people import de
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import (
     Layout,
     check_delivered_path,
+    choose_mode,
     exists_in,
     list_names,
 )
@@ -105,18 +105,9 @@ def _stage(layout: Layout, work: WorkDirectory, record: Record, request: Release
     delivery_receipts.write(layout, work.path, file_path)
     copies = []
     for path, content in zip((file_path, page_path), package):
-        copies.append(NewFile(_locate_staged(path, work.token), content, _choose_mode(os.path.dirname(path))))
+        copies.append(NewFile(_locate_staged(path, work.token), content, choose_mode(os.path.dirname(path))))
     safe_files.replace_all(copies)
     work.write_record(replace(record, is_released=True))
-
-
-def _choose_mode(directory: str) -> int:
-    """Return the mode of a new file: its group may read it only if the directory passes on its own group."""
-    try:
-        mode = os.stat(directory).st_mode
-    except OSError as error:
-        raise safe_directories.explain_error(error, directory) from error
-    return 0o640 if mode & stat.S_ISGID and mode & stat.S_IXGRP else 0o600
 
 
 def _give_name(path: str, token: str) -> bool:

@@ -23,6 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step im
 FILES = "files"
 PAGES = "pages"
 CERTIFICATES = "certificates"
+#: The table of the waiting deliveries in that directory, for spreadsheets and for programs.
+CSV_TABLE = "waiting.csv"
+JSON_TABLE = "waiting.json"
 #: Part of the path of each key in a working directory.
 WORK_DIRECTORY = "/people/work/"
 
@@ -140,6 +143,8 @@ class Station(TypedDict):
     refusals: dict[str, str]
     #: By the ID of each key that has left this station, the path of its certificate. The name begins with the person.
     delivered: dict[str, str]
+    #: By name, the SHA-256 digest of each existing table; empty if it is unreadable or has other permissions.
+    tables: dict[str, str]
 
 
 class PackedKey(TypedDict):
@@ -215,6 +220,8 @@ class ChangeRequest(TypedDict, total=False):
     unpublish: list[str]
     #: By file name, the PEM certificates to write to CERTIFICATES.
     publish: dict[str, str]
+    #: By name, the text of the tables to write.
+    tables: dict[str, str]
 
 
 class ChangeReply(TypedDict):

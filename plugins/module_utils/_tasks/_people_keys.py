@@ -20,7 +20,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import address_book, delivery_receipts, releases
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people import (
+    address_book,
+    delivery_receipts,
+    releases,
+    table_files,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import Layout, is_work_name, list_names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import WorkDirectory
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
@@ -58,6 +63,7 @@ def _inspect(layout: Layout, request: protocol.InspectRequest) -> protocol.Stati
         certificates=address_book.read_fingerprints(layout),
         refusals=_find_refusals(layout, work.values()),
         delivered=delivery_receipts.list_delivered(layout),
+        tables=table_files.read_digests(layout),
     )
 
 
@@ -127,6 +133,8 @@ def _list_changes(layout: Layout, request: protocol.ChangeRequest) -> Iterator[t
         yield name, partial(address_book.unpublish, layout, name)
     for name, text in request.get("publish", {}).items():
         yield name, partial(address_book.publish, layout, name, text)
+    for name, text in request.get("tables", {}).items():
+        yield name, partial(table_files.write, layout, name, text)
 
 
 def _start(layout: Layout, token: str) -> bool:

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     PostQuantumLayerRefused,
 )
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import csv_tables
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
 from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
@@ -34,8 +35,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
 _COLUMNS = ("file", "line", "state", "owner", "key_id", "algorithm", "subject", "not_after", "error_class", "reason")
 #: Matches the beginning of a report, even after a spreadsheet has saved it again.
 _HEADER = re.compile(rb'(?:\xef\xbb\xbf)?"?file"?[,;\t]"?line"?[,;\t]"?state')
-#: Matches where a formula could begin. A spreadsheet that expects another delimiter also begins a cell after that.
-_FORMULA = re.compile(r"""(^|[;,])(?=[\s"]*[=+\-@])""")
 #: The states, and how the summary describes them.
 _STATES = {
     "archived": "key(s) archived",
@@ -257,7 +256,7 @@ def _encode_csv_line(cells: Iterable[object]) -> bytes:
     escaped = []
     for cell in cells:
         text = "" if cell is None else str(cell)
-        escaped.append(_FORMULA.sub(r"\1'", escape_controls(text)))
+        escaped.append(csv_tables.escape_formulas(escape_controls(text)))
 
     line = io.StringIO()
     csv.writer(line).writerow(escaped)

@@ -21,7 +21,7 @@ def update(run: PeopleRun) -> None:
     """Write the missing certificates, and delete those that may no longer be used. Other files stay."""
     addressees = {}
     for person in run.people.values():
-        if not _has_left(run, person):
+        if not run.has_left(person):
             addressees.update(dict.fromkeys(person.addresses, person.id))
 
     wanted: dict[str, DeliveredKey] = {}
@@ -43,14 +43,9 @@ def update(run: PeopleRun) -> None:
     run.record_event("Removed from the address book", [owners[name] for name in outdated if name not in errors])
 
 
-def _has_left(run: PeopleRun, person: Person) -> bool:
-    before = run.plan.people[person.normalized_id].before
-    return bool(person.left) or (person.normalized_id in run.observed.people.departed and not before.left)
-
-
 def _list_usable(run: PeopleRun, person: Person, addressees: Mapping[str, str]) -> Iterator[DeliveredKey]:
     """Yield the person's taken keys that are usable, and whose addresses have not passed to another person."""
-    if _has_left(run, person):
+    if run.has_left(person):
         return
     criteria = Criteria(run.observed.now)
     never_arrived = bool(person.orders) and person.orders[-1].kind is Cause.RESEND

@@ -18,10 +18,15 @@ _MAX_PART_LENGTH = 64
 
 
 def name_delivery(person: Person, delivery: Delivery) -> str:
-    """Return the name of a delivery's file and page, without a suffix."""
-    address = _UNSAFE.sub("-", delivery.addresses[0])[:_MAX_PART_LENGTH] if delivery.addresses else ""
+    """Return the name of a delivery's file and page, without a suffix.
+
+    An address that does not fit is left out: an altered one, or its part after an underscore, may be someone else's.
+    """
+    address = delivery.addresses[0] if delivery.addresses else ""
+    if _UNSAFE.search(address) or len(address) > _MAX_PART_LENGTH:
+        address = ""
     day = delivery.created[:10].replace("-", "")
-    return f"{_format_id(person)}_{address}_{day}-{delivery.number}"
+    return f"{_format_delivery_id(person)}_{address}_{day}-{delivery.number}"
 
 
 def name_certificate(person: Person, entry: str) -> str:
@@ -31,12 +36,21 @@ def name_certificate(person: Person, entry: str) -> str:
 
 def group_by_person(paths: Mapping[str, str], people: Iterable[Person]) -> dict[str, set[str]]:
     """Return the keys of ``paths`` by the normalized ID in each file's name, even if that is no known person's."""
-    ids_by_part = {_format_id(person): person.normalized_id for person in people}
+    ids_by_part = {}
+    for person in people:
+        ids_by_part[_format_id(person)] = person.normalized_id
+        ids_by_part[_format_delivery_id(person)] = person.normalized_id
     groups: dict[str, set[str]] = {}
     for key, path in paths.items():
         part = posixpath.basename(path).partition("_")[0]
         groups.setdefault(ids_by_part.get(part, part), set()).add(key)
     return groups
+
+
+def _format_delivery_id(person: Person) -> str:
+    """Return the ID as part of a delivery's name, in which an altered one must not look like an address."""
+    part = _format_id(person)
+    return part if part == person.id else part.replace("@", "-")
 
 
 def _format_id(person: Person) -> str:

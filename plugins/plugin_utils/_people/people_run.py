@@ -73,6 +73,11 @@ class PeopleRun:
         self.people.update({person.normalized_id: person for person in changed})
         self.changed |= bool(changed)
 
+    def has_left(self, person: Person) -> bool:
+        """Return whether the list or the playbook compromise has recorded a person's departure."""
+        before = self.plan.people[person.normalized_id].before
+        return bool(person.left) or (person.normalized_id in self.observed.people.departed and not before.left)
+
     def list_deliveries(self) -> Iterator[tuple[Person, Delivery]]:
         """Yield the deliveries for which this station is responsible."""
         for person in list(self.people.values()):

@@ -7,7 +7,7 @@
 1. Read the list, the station and the vault, and decide each person's next state (_people/plans.py).
 2. Store these states, with the returns, bans and departures that follow from them.
 3. Delete what was withdrawn or is finished, and update the address book.
-4. Deliver new keys, and the histories whose keys are recovered.
+4. Deliver new keys, and the histories whose keys are recovered. Write the table of what waits.
 5. Record the revocations that are done.
 
 An error in what only steps 3 and 4 need does not hold up the others (_people/obstacles.py).
@@ -68,6 +68,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     standing_changes,
     summary,
     unfit_keys,
+    waiting_table,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.archived_keys import ArchivedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.obstacles import Obstacles
@@ -85,6 +86,7 @@ _STATION_FIELDS = {
     "certificates": dict,
     "refusals": dict,
     "delivered": dict,
+    "tables": dict,
 }
 _WORK_FIELDS = {"keys": dict, "digest": str, "is_released": bool}
 _MAX_NAMED_PEOPLE = 10
@@ -126,6 +128,9 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> TaskResult:
             address_book.update(people_run)
         if people_run.wanted.can_deliver:
             result = _deliver(people_run, task)  # 4
+    with obstacles:
+        if people_run.observed.is_station_known:
+            waiting_table.update(people_run)
     obstacles.report(people_run)
 
     pending = revoking.update(people_run, params["revoked"], params["revoked_by_hand"])  # 5
@@ -298,7 +303,15 @@ def _inspect_station(task: _Task, people: People) -> protocol.Station:
 def _build_empty_station() -> protocol.Station:
     now = times.format_time(times.now())
     return protocol.Station(
-        time=now, directory="", work_directory="", work={}, waiting=[], certificates={}, refusals={}, delivered={}
+        time=now,
+        directory="",
+        work_directory="",
+        work={},
+        waiting=[],
+        certificates={},
+        refusals={},
+        delivered={},
+        tables={},
     )
 
 

@@ -53,6 +53,8 @@ def test_a_new_person_gets_one_file_and_only_its_decryption_key_is_archived(staf
     assert list(staff_site.simulation.state.vault.records) == [decrypting.key_id]
     assert not staff_site.simulation.state.copies
     assert not staff_site.list_names("certificates")
+    (row,) = json.loads((staff_site.staff.directory / "waiting.json").read_text())
+    assert (row["email"], row["files"]) == (person.addresses[0], list(map(str, staff_site.staff.list_waiting("files"))))
 
 
 @pytest.mark.system
@@ -62,6 +64,7 @@ def test_certificates_are_published_once_the_file_is_taken(staff_site):
     outcome = _succeed(staff_site, _CAREFULLY)
 
     assert "missing" not in outcome.screen
+    assert json.loads((staff_site.staff.directory / "waiting.json").read_text()) == []
     assert len(staff_site.list_names("certificates")) == 2
     assert len(staff_site.list_parcels(person)) == 1
 
