@@ -73,6 +73,7 @@ class Content:
         other_extensions: All other extensions with their values, sorted.
         challenge_password: A secret, which ``describe`` omits.
         path_length: The number of CAs that may follow this one in a chain; None for any.
+        main_address: The ``email:`` name with which the options begin. A new CSR has it first, for mail programs.
     """
 
     key_id: str
@@ -86,6 +87,7 @@ class Content:
     other_extensions: tuple[Extension, ...] = ()
     challenge_password: bytes | None = field(default=None, repr=False)
     path_length: int | None = None
+    main_address: str = field(default="", compare=False)
 
     @property
     def is_for_time_stamps(self) -> bool:
@@ -166,6 +168,7 @@ def build_desired_content(
     for extension in additional:
         extensions.add((extension.oid, extension.critical))
 
+    first_name = next(iter(item["subject_alt_name"]), "")
     return Content(
         key_id=key_id,
         subject=subject,
@@ -178,6 +181,7 @@ def build_desired_content(
         other_extensions=additional,
         challenge_password=challenge_passwords.read_option(item.get("challenge_password")),
         path_length=ca_limits.read_path_length(item),
+        main_address=first_name if first_name.startswith("email:") else "",
     )
 
 
@@ -256,7 +260,8 @@ def prepare_builder(content: Content) -> Any:
     critical = dict(content.extensions)
     builder = builder.add_extension(build_key_usage(content.key_usage), critical[_KEY_USAGE])
     if content.alt_names:
-        alt_names = [alternative_names.parse(text) for text in content.alt_names]
+        texts = sorted(content.alt_names, key=lambda text: text != content.main_address)
+        alt_names = [alternative_names.parse(text) for text in texts]
         builder = builder.add_extension(x509.SubjectAlternativeName(alt_names), critical[_SUBJECT_ALT_NAME])
     if content.purposes:
         purposes = [x509.ObjectIdentifier(oid) for oid in content.purposes]

@@ -96,7 +96,7 @@ class Delivery:
         number: It counts the person's deliveries from 1.
         token: The name of its working directory on the station.
         updated: When it reached its stage.
-        name: The person's name in its certificates; likewise ``addresses``.
+        name: The person's name in its certificates; likewise ``addresses``, ``written_addresses`` and ``upn``.
         entries: The names of the entries of ``keyops_people_keys`` for which it has keys.
         spec: A digest of what its keys and certificates must be like.
         keys: They are known from the stage WRITTEN on; those of a history from its recovery request on.
@@ -127,6 +127,8 @@ class Delivery:
     held: tuple[HeldRequest, ...] = ()
     is_withdrawn: bool = False
     page_key_id: str = ""
+    written_addresses: tuple[str, ...] = ()
+    upn: str = ""
 
     @property
     def is_history(self) -> bool:
@@ -189,6 +191,8 @@ class Person:
         unused_key_ids: The keys that were generated for the person, and never written to a file.
         forgotten_key_ids: The keys that were delivered after the backup from which the vault was restored.
         trusted_from: Deliveries with a lower number precede those keys, so their own keys may have been lost since.
+        written_addresses: The addresses as the list spells them; empty if that is the same as ``addresses``.
+        upn: The user principal name for client certificates, or empty.
         revision: The number of the note that has this state, or from which it was derived; 0 for a new person.
     """
 
@@ -208,6 +212,8 @@ class Person:
     revocations: tuple[Revocation, ...] = ()
     forgotten_key_ids: tuple[str, ...] = ()
     trusted_from: int = 0
+    written_addresses: tuple[str, ...] = ()
+    upn: str = ""
     revision: int = field(default=0, compare=False)
 
     @property

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person im
     Revocation,
     Stage,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.logins import has_same_upn
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.row_changes import has_same_names
 
@@ -151,9 +152,15 @@ def withdraw_outdated(person: Person, wanted: Wanted, observed: Observed) -> Per
 def _is_outdated(person: Person, delivery: Delivery, wanted: Wanted) -> bool:
     if delivery.is_history:
         return set(delivery.addresses[:1]).isdisjoint(person.addresses)
-    if not has_same_names(delivery, person):
+    if _has_former_names(person, delivery, delivery.entries, wanted):
         return True
     return not delivery.has_file and delivery.spec != _compute_spec(delivery, delivery.entries, wanted)
+
+
+def _has_former_names(person: Person, delivery: Delivery, entries: Iterable[str], wanted: Wanted) -> bool:
+    """Return whether a delivery's certificates for these entries no longer describe the person."""
+    has_login = not wanted.login_entries.isdisjoint(entries)
+    return not has_same_names(delivery, person) or (has_login and not has_same_upn(delivery, person))
 
 
 def discard_unused_keys(person: Person, observed: Observed) -> Person:
@@ -196,6 +203,8 @@ def start_if_needed(person: Person, wanted: Wanted, observed: Observed) -> Perso
     delivery = unfinished[-1] if unfinished else _build(person, next(iter(causes.values())), observed)
     if delivery.has_file or not observed.is_own(delivery) or causes.keys() <= set(delivery.entries):
         return person
+    if wanted.login_entries.isdisjoint(delivery.entries):
+        delivery = replace(delivery, upn=person.upn)
     needed = _find_causes(person, wanted, observed, observed.now + _SAME_RENEWAL)
     entries = tuple(dict.fromkeys([*delivery.entries, *needed]))
     return person.with_delivery(replace(delivery, entries=entries, spec=_compute_spec(delivery, entries, wanted)))
@@ -219,7 +228,7 @@ def _find_causes(person: Person, wanted: Wanted, observed: Observed, time: datet
         reasons = find_reasons(delivery, key, observed, criteria)
         if is_unusable(person, delivery, key, reasons):
             causes[entry] = Cause.MISSING
-        elif not has_same_names(delivery, person):
+        elif _has_former_names(person, delivery, [entry], wanted):
             causes[entry] = Cause.CHANGED
         elif _is_due(key, reasons, observed):
             causes[entry] = Cause.DUE
@@ -275,6 +284,8 @@ def _build(person: Person, cause: Cause, observed: Observed) -> Delivery:
         updated=observed.timestamp,
         name=person.name,
         addresses=person.addresses,
+        written_addresses=person.written_addresses,
+        upn=person.upn,
     )
 
 

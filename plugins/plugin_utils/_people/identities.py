@@ -4,7 +4,7 @@
 
 """Find the rows of a list that could give one person the keys or the mail of another. Nothing is read or written.
 
-Of two people who claim one address or one former owner, the one whom the vault already knows with it keeps it.
+Of two people who claim one address, UPN or former owner, the one whom the vault already knows with it keeps it.
 """
 
 from __future__ import annotations
@@ -46,9 +46,12 @@ class _Claims:
 
         #: By address, the people who have it today.
         self._addressees: dict[str, set[str]] = {}
+        #: Likewise by UPN.
+        self._logins: dict[str, set[str]] = {}
         for person_id in self._current:
             source = self._rows.get(person_id) or self._people[person_id]
             _add(self._addressees, source.addresses, person_id)
+            _add(self._logins, [source.upn], person_id)
 
         #: By a name that may be a key owner, the people who have it or had it as an address or a former owner.
         self._namesakes: dict[str, set[str]] = {}
@@ -65,6 +68,7 @@ class _Claims:
             yield f"the id is the name of a host, which owns that host's keys; {offer('choose another', 'correct')}"
         if row.normalized_id in self._current:
             yield from self._explain_addresses(row)
+            yield from self._explain_upn(row)
         yield from self._explain_former_owners(row)
 
     def _explain_addresses(self, row: Row) -> Iterator[str]:
@@ -75,10 +79,22 @@ class _Claims:
             if others and not is_known:
                 remedy = offer(
                     "If that is the same person, restore the id: spreadsheets drop leading zeros. Otherwise take the "
-                    "address out of the other row, or give that row a date in the column left",
+                    "address out of the other row, or give that row a date in the column left. A shared mailbox needs "
+                    "a row of its own, and its address in no other",
                     "correct",
                 )
                 yield f"{address} is also the address of the id {self._format_ids(others)}. {remedy}"
+
+    def _explain_upn(self, row: Row) -> Iterator[str]:
+        upn = normalize(row.upn)
+        person = self._people.get(row.normalized_id)
+        is_known = person is not None and upn == normalize(person.upn) and not person.left
+        if not upn or is_known:
+            return
+        others = self._logins[upn] - {row.normalized_id}
+        if others:
+            remedy = offer("Give each person their own, or leave the cell empty", "correct")
+            yield f"{row.upn} is also the upn of the id {self._format_ids(others)}. {remedy}"
 
     def _explain_former_owners(self, row: Row) -> Iterator[str]:
         person = self._people.get(row.normalized_id)

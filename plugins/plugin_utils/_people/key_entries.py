@@ -17,6 +17,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _options
+from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
@@ -40,6 +41,7 @@ REQUEST_OPTIONS = ("extended_key_usage", "extensions", "subject")
 _PERSONAL_ATTRIBUTES = ("2.5.4.3", "1.2.840.113549.1.9.1")
 #: With these, an editor of the list could obtain the certificate of a server, or answer for the CA.
 _SERVER_PURPOSES = ("serverAuth", "secureShellServer", "pkinitKdc", "OCSPSigning")
+_LOGIN_OIDS = frozenset(usages.EXTENDED_KEY_USAGES[name] for name in ("clientAuth", "smartcardLogon", "pkinitClient"))
 _PURPOSE_NAMES = {oid: name for name, oid in usages.EXTENDED_KEY_USAGES.items()}
 _MAX_NAME_LENGTH = 64
 _SAMPLE_PERSON = Row("sample", "Sample Person", ("sample@example.com",))
@@ -65,9 +67,17 @@ class KeyEntry:
     position: int
     options: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
 
+    @property
+    def is_for_login(self) -> bool:
+        """Whether its certificates have the person's UPN. Those of an archived key never do."""
+        return self.usage in SIGNING and not _LOGIN_OIDS.isdisjoint(self.extended_key_usage)
+
     def build_item(self, row: Row, directory: str) -> dict[str, Any]:
         """Return the item of ``keyops_keys`` for a person's key in a working directory."""
-        return _build_item(self.options, row, f"{directory}/{self.name}")
+        item = _build_item(self.options, row, f"{directory}/{self.name}")
+        if row.upn and self.is_for_login:
+            item["request"]["subject_alt_name"].append(f"UPN:{row.upn}")
+        return item
 
 
 def read(entries: object, issuer: object, policy: object) -> tuple[list[KeyEntry], list[str]]:
@@ -236,15 +246,16 @@ def _build_item(options: Mapping[str, Any], row: Row, stem: str) -> dict[str, An
     request = copy.deepcopy(options["request"])
     request["path"] = f"{stem}.csr"
     request["subject"] = {**request.get("subject", {}), **_build_personal_subject(row)}
-    request["subject_alt_name"] = [f"email:{address}" for address in row.addresses]
+    request["subject_alt_name"] = [f"email:{address}" for address in row.written_addresses or row.addresses]
     return {**options, "key": f"{stem}.key", "certificate": f"{stem}.pem", "key_owner": row.id, "request": request}
 
 
 def _build_personal_subject(row: Row) -> dict[str, str]:
-    for text in (row.name, *row.addresses):
+    addresses = row.written_addresses or row.addresses
+    for text in (row.name, *addresses):
         if 0 < len(text.encode()) <= MAX_COMMON_NAME_BYTES:
             return {"CN": text}
-    return {"emailAddress": row.addresses[0]}
+    return {"emailAddress": addresses[0]}
 
 
 def _relabel(message: str, label: str) -> str:

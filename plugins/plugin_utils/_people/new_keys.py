@@ -80,7 +80,9 @@ class WaitingCsrs:
 
 def build_job(run: PeopleRun, person: Person, delivery: Delivery) -> Job:
     """Return the keys to provide for a delivery."""
-    row = Row(person.id, delivery.name, delivery.addresses)
+    row = Row(
+        person.id, delivery.name, delivery.addresses, written_addresses=delivery.written_addresses, upn=delivery.upn
+    )
     items = {}
     for entry in delivery.entries:
         item = run.settings.entries[entry].build_item(row, run.locate_work(delivery))

@@ -33,6 +33,7 @@ class Wanted:
         before: The keys from before this time are replaced if their certificates are a former CA's.
         confirmed_rows: The rows that the operator has confirmed, although they seem to be mistakes.
         can_deliver: False if something is missing that only deliveries need. Only departures and orders then apply.
+        login_entries: The names of the entries whose certificates have the person's UPN.
     """
 
     staff: StaffList
@@ -44,6 +45,7 @@ class Wanted:
     before: datetime.datetime | None = None
     confirmed_rows: Collection[str] = ()
     can_deliver: bool = True
+    login_entries: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)

@@ -88,7 +88,7 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
     changes = row_changes.classify(wanted.staff, observed.people, today, observed.other_stations, wanted.confirmed_rows)
     rows, mistakes = _select_rows(changes, wanted, observed)
     for person_id, change in changes.items():
-        is_waiting = not wanted.can_deliver and change.kind in (Kind.JOINS, Kind.CHANGED, Kind.RETURNS)
+        is_waiting = not wanted.can_deliver and change.kind in (Kind.JOINS, Kind.CHANGED, Kind.NEW_UPN, Kind.RETURNS)
         if not change.is_held and (person_id not in rows or (is_waiting and person_id not in wanted.orders)):
             changes[person_id] = RowChange(Kind.REFUSED, change.row)
 
@@ -220,6 +220,8 @@ def _apply_row(person: Person, row: Row, wanted: Wanted, observed: Observed) -> 
         person,
         name=row.name,
         addresses=row.addresses,
+        written_addresses=() if row.written_addresses == row.addresses else row.written_addresses,
+        upn=person.upn if has_left else row.upn,
         station=observed.host if is_moving else person.station,
         entries=tuple(wanted.entries) if wanted.can_deliver else person.entries,
         former_addresses=tuple(address for address in earlier if address not in row.addresses),

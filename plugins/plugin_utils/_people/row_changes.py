@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Delivery, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import logins
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.identities import has_left
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row, StaffList
 
@@ -34,6 +35,7 @@ class Kind(enum.Enum):
     JOINS = "joins"
     RESPELLED = "another spelling, and no new keys"
     CHANGED = "new name or address, and new keys"
+    NEW_UPN = "new UPN, and new client certificates"
     LEAVES = "leaves"
     RETURNS = "returns"
     STAYS_AWAY = "does not return, because the row cannot show a departure"
@@ -65,7 +67,8 @@ def classify(
 ) -> dict[str, RowChange]:
     """Return each row's change by normalized ID. The rows with the normalized IDs in ``confirmed`` are never held."""
     comparison = _Comparison(staff, people, today)
-    mixed = comparison.find_mixed()
+    mixed = dict.fromkeys(logins.find_mixed(comparison.rows, people, today), _explain_mixed_upn())
+    mixed.update(comparison.find_mixed())
     changes = {}
     for person_id, row in comparison.rows.items():
         person = people.by_id.get(person_id)
@@ -100,7 +103,9 @@ def _classify_known(person: Person, row: Row, today: datetime.date, has_departur
         return RowChange(Kind.RETURNS, row, warning)
     if not has_same_names(person, row):
         return RowChange(Kind.CHANGED, row)
-    return RowChange(Kind.UNCHANGED if person.name == row.name else Kind.RESPELLED, row)
+    if not logins.has_same_upn(person, row):
+        return RowChange(Kind.NEW_UPN, row)
+    return RowChange(Kind.UNCHANGED if _format_names(person) == _format_names(row) else Kind.RESPELLED, row)
 
 
 def _compare_stations(
@@ -122,7 +127,7 @@ def _compare_stations(
             f"{remedy}. If only this list has them now, {_CONFIRMATION}"
         )
         return RowChange(Kind.CONTRADICTED, change.row, message)
-    if change.kind in (Kind.CHANGED, Kind.RETURNS):
+    if change.kind in (Kind.CHANGED, Kind.NEW_UPN, Kind.RETURNS):
         warning = f"{person.id} was last served by {station}; if its list still has them, remove one of the two rows"
         return replace(change, message=". ".join(filter(None, [change.message, warning])))
     return change
@@ -133,11 +138,12 @@ def _is_contradicted(change: RowChange, deliveries: list[Delivery], station: str
     if change.kind is Kind.LEAVES:
         returns = [delivery for delivery in deliveries if delivery.cause is Cause.RETURNED]
         return bool(returns) and returns[-1].station == station and returns[-1].created > str(change.row.left)
-    if change.kind is not Kind.CHANGED or len(deliveries) < 3:
+    if change.kind not in (Kind.CHANGED, Kind.NEW_UPN) or len(deliveries) < 3:
         return False
     first, own, last = deliveries[-3:]
     is_alternating = first.station == station and own.station != station
-    return is_alternating and has_same_names(first, last) and has_same_names(own, change.row)
+    is_same = has_same_names if change.kind is Kind.CHANGED else logins.has_same_upn
+    return is_alternating and is_same(first, last) and is_same(own, change.row)
 
 
 class _Comparison:
@@ -232,6 +238,14 @@ def _explain_mixture() -> str:
     )
 
 
+def _explain_mixed_upn() -> str:
+    remedy = offer("Give each person their own upn; the column may have been sorted or shifted", "correct")
+    return (
+        "the new upn may be another person's login, so the row was not applied. "
+        f"{remedy}. If it is now this person's alone, {_CONFIRMATION}"
+    )
+
+
 def list_warnings(changes: Collection[RowChange]) -> list[str]:
     """Return the warnings about rows that are applied."""
     warnings = [change.message for change in changes if change.message and not change.is_held]
@@ -258,4 +272,9 @@ def build_diff(changes: Mapping[str, RowChange], people: People) -> dict[str, st
 
 
 def _describe(person: Person | Row) -> str:
-    return escape_controls(f"{person.id} {person.name} <{', '.join(person.addresses)}>")
+    return escape_controls(f"{person.id} {_format_names(person)}")
+
+
+def _format_names(person: Person | Row) -> str:
+    names = f"{person.name} <{', '.join(person.written_addresses or person.addresses)}>"
+    return f"{names} UPN {person.upn}" if person.upn else names

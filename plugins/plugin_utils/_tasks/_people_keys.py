@@ -198,6 +198,7 @@ def _prepare(task: _Task) -> PeopleRun:
         before,
         confirmed,
         can_deliver=not obstacles.errors,
+        login_entries=frozenset(name for name, entry in settings.entries.items() if entry.is_for_login),
     )
     expected = location_notes.find_expected(task.vault, task.host) if inspected else {}
     observed = Observed(

@@ -10,6 +10,7 @@ import itertools
 import json
 
 import pytest
+from cryptography import x509
 from simulation import history, runner
 from simulation.checks import deliveries
 from simulation.checks.transition import Broken
@@ -55,6 +56,20 @@ def test_a_new_person_gets_one_file_and_only_its_decryption_key_is_archived(staf
     assert not staff_site.list_names("certificates")
     (row,) = json.loads((staff_site.staff.directory / "waiting.json").read_text())
     assert (row["email"], row["files"]) == (person.addresses[0], list(map(str, staff_site.staff.list_waiting("files"))))
+
+
+@pytest.mark.system
+def test_the_main_address_is_first_in_the_certificates(staff_site):
+    person = staff_site.staff.hire()
+    person.set_addresses("zoe@example.com", "alias@example.com")
+    _succeed(staff_site)
+
+    receipts = list(staff_site.staff.work_directory.with_name("delivered").iterdir())
+    assert len(receipts) == 2
+    for path in receipts:
+        extensions = x509.load_pem_x509_certificate(path.read_bytes()).extensions
+        names = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        assert [name.value for name in names] == person.addresses
 
 
 @pytest.mark.system

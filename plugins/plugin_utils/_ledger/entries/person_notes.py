@@ -28,7 +28,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 _FORMAT = "keyops-person/2"
 _FORMAT_V1 = "keyops-person/1"
 #: The members that version 1 lacks, which get their defaults; and those that only it has, which are ignored.
-_ADDED_MEMBERS: Mapping[type, set[str]] = {Person: {"forgotten_key_ids", "trusted_from"}, Delivery: {"page_key_id"}}
+_ADDED_MEMBERS: Mapping[type, set[str]] = {
+    Person: {"forgotten_key_ids", "trusted_from", "written_addresses", "upn"},
+    Delivery: {"page_key_id", "written_addresses", "upn"},
+}
 _REMOVED_MEMBERS: Mapping[type, set[str]] = {Revocation: {"waits"}}
 _FIELDS = {"created": str, "person": dict}
 _NUMBER_DIGITS = 12

@@ -167,3 +167,12 @@ def test_an_expired_help_desk_is_refused(scene: story.Scene, monkeypatch: pytest
     monkeypatch.setattr(times, "now", lambda: datetime.datetime(2200, 1, 1, tzinfo=datetime.timezone.utc))
     with pytest.raises(OptionError, match="expired"):
         help_desk.read_recipient(str(scene.agents[0].folder / "encryption.pem"), False)
+
+
+@pytest.mark.parametrize(
+    ("purpose", "logins"), [("tls_client", ["UPN:aberg@corp"]), ("smime_signing", []), ("smime_encryption", [])]
+)
+def test_addresses_are_as_written_and_only_a_client_has_the_upn(purpose, logins):
+    row = Row("1", "Anna", ("z@x.org", "a@x.org"), written_addresses=("Z@x.org", "a@x.org"), upn="aberg@corp")
+    (entry,) = read({"purpose": purpose})
+    assert entry.build_item(row, "/work")["request"]["subject_alt_name"] == ["email:Z@x.org", "email:a@x.org", *logins]

@@ -426,6 +426,48 @@ def test_people_and_files_of_another_station_are_left_to_it():
     assert not plan.people and not plan.vanished
 
 
+def test_spelling_of_an_address_waits_for_the_next_keys(company):
+    company.rows[0] = replace(ANNA, written_addresses=("Anna@example.com",))
+    assert not list_started(company.run())
+    anna = company.plan({"007": Cause.RESEND}).people["007"].after
+    assert anna.deliveries[-1].written_addresses == ("Anna@example.com",)
+
+
+def test_error_for_a_shared_address_explains_mailboxes():
+    assert "shared mailbox" in Company(ANNA, replace(BEN, addresses=ANNA.addresses)).plan().mistakes["8"]
+
+
+@pytest.fixture
+def domain():
+    company = Company(replace(ANNA, upn="a@corp"), replace(BEN, upn="b@corp"))
+    company.wanted["login_entries"] = frozenset({"sign"})
+    return company.settle()
+
+
+@pytest.mark.parametrize(("upn", "started"), [("A@corp", {}), ("new@corp", {"007": [(Cause.CHANGED, ("sign",))]})])
+def test_new_upn_replaces_only_the_client_certificate(domain, upn, started):
+    domain.rows[0] = replace(ANNA, upn=upn)
+    assert list_started(domain.run()) == started
+    assert is_idle(domain.plan())
+
+
+@pytest.mark.parametrize("left", [None, PAST])
+@pytest.mark.parametrize("upns", list(itertools.permutations(["a@corp", "b@corp", "c@corp"])))
+def test_sorted_upns_give_nobody_another_login(domain, upns, left):
+    rows = [ANNA, replace(BEN, left=left), Row("9", "Cleo", ("cleo@example.com",))]
+    domain.rows = [replace(row, upn=upn) for row, upn in zip(rows, upns)]
+    plan = domain.plan()
+    assert list(list_started(plan)) == (["9"] if upns[2] == "c@corp" else [])
+    assert bool(plan.people["8"].after.left) == bool(left)
+
+
+@pytest.mark.parametrize(("bens", "served"), [("a@corp", {"007", "8"}), ("b@corp", set())])
+def test_confirmed_upn_must_still_be_unique(domain, bens, served):
+    domain.rows = [replace(ANNA, upn="B@corp"), replace(BEN, upn=bens)]
+    domain.wanted["confirmed_rows"] = {"007", "8"}
+    assert set(list_started(domain.plan())) == served
+
+
 def test_file_names_are_safe_and_distinct(company):
     anna = company.people.by_id["007"]
     names = {
@@ -502,7 +544,8 @@ def test_note_of_version_1_is_read_with_exactly_its_own_members(company, vault):
     assert person_notes.parse(canonical.dumps(note)) is None
 
     for delivery in note["person"]["deliveries"]:
-        del delivery["page_key_id"]
+        del delivery["written_addresses"], delivery["upn"], delivery["page_key_id"]
+    del note["person"]["written_addresses"], note["person"]["upn"]
     del note["person"]["forgotten_key_ids"], note["person"]["trusted_from"]
     note["person"]["revocations"][0]["waits"] = True
     assert person_notes.parse(canonical.dumps(note)) == anna
