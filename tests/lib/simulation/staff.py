@@ -20,6 +20,8 @@ ENCRYPTION = "smime_encryption"
 SIGNING = "smime_signing"
 ORDER_KINDS = RESEND, NEW_DEVICE, LOST_DEVICE = ("resend", "new_device", "lost_device")
 _FIRST_NAMES = ("Uma", "Vito", "Wanda", "Xaver", "Yara", "Zoë")
+#: The spreadsheet has these headers, which need a mapping.
+_EXPORT_HEADERS = {"id": "Personnel no.", "left": "Last day of work"}
 
 
 @dataclass
@@ -152,6 +154,8 @@ class Staff:
             "keyops_people": self._save(rows) if self.is_spreadsheet else rows,
             "keyops_people_keys": [{"purpose": purpose, "algorithm": "ec-p256"} for purpose in self.purposes],
         }
+        if self.is_spreadsheet:
+            variables["keyops_people_columns"] = dict(_EXPORT_HEADERS)
         if self.has_plaintext_pages:
             variables["keyops_people_plaintext_pages"] = True
         else:
@@ -163,7 +167,7 @@ class Staff:
     def _save(self, rows: list[dict]) -> str:
         with self._spreadsheet.open("w", encoding="utf-8-sig", newline="") as file:
             writer = csv.DictWriter(file, ["id", "name", "email", "left", "former_owners"])
-            writer.writeheader()
+            writer.writerow({column: _EXPORT_HEADERS.get(column, column) for column in writer.fieldnames})
             writer.writerows(rows)
         return str(self._spreadsheet)
 

@@ -132,7 +132,8 @@ def test_a_station_alone_is_checked_with_its_list_entries_and_help_desk(reposito
     (repository / "staff.csv").write_text("\n".join(rows))
     unknown_issuer = {"purpose": "smime_signing", "issuer": "{{ lookup('env', 'ISSUER') }}"}
     valid = {
-        "keyops_people": [{"id": "1", "name": "A", "email": "a@example.com"}],
+        "keyops_people": [{"uid": "1", "cn": "A", "email": "a@example.com"}],
+        "keyops_people_columns": {"id": "uid", "name": "cn"},
         "keyops_people_keys": [{"purpose": "smime_encryption"}, unknown_issuer],
         "keyops_people_plaintext_pages": True,
         "keyops_issuer": {"authority": {"host": "ca", "key": "/ca.key", "certificate": "/ca.pem"}},

@@ -44,6 +44,7 @@ def _is_banned(site, key):
 
 
 def test_a_new_person_gets_one_file_and_only_its_decryption_key_is_archived(staff_site):
+    staff_site.staff.is_spreadsheet = True
     person = staff_site.staff.hire()
 
     _succeed(staff_site)
