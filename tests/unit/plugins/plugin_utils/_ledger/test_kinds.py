@@ -36,6 +36,7 @@ def build_examples():
         "owner_journal": paths.owner_journal("unfinished", 7),
         "delivered_cas": paths.observed_ca("delivered", 7),
         "pki_engines": paths.observed_ca("engines", 7),
+        "withheld_revocations": paths.withheld_revocations("withheld", 7),
         "replaced_key": paths.replaced_key(DIGEST[:40]),
     }
 
