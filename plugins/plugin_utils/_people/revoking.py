@@ -27,8 +27,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import su
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.own_keys import SelectedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 
-_REVOKED = "Certificates revoked"
-
 
 def update(run: PeopleRun, outcomes: Sequence[Mapping[str, Any]] | None, serials: Sequence[str]) -> OpenRevocations:
     """Record the revocations that are done, and return the certificates to offer to the CAs.
@@ -57,7 +55,7 @@ def update(run: PeopleRun, outcomes: Sequence[Mapping[str, Any]] | None, serials
             offers["compromised"] += map(_encode, _list_certificates(stolen, selected))
             if run.host.check_mode:
                 run.changed = True
-                run.record_event(_REVOKED, [person.id])
+                run.record_event(summary.REVOKED, [person.id])
         else:
             _report(run, person, status)
             updated.append(_drop_finished(run, person, selected, status.finished))
@@ -96,7 +94,7 @@ def _record(
 def _report(run: PeopleRun, person: Person, status: RevocationStatus) -> None:
     """Add what is done to the summary, and what remains to the person's problems."""
     if status.done:
-        run.record_event(_REVOKED, [person.id])
+        run.record_event(summary.REVOKED, [person.id])
     run.record_event(summary.CRLS, sorted(status.crls))
     for line in status.self_signed:
         run.warnings.append(f"{person.id}: self-signed, so remove it wherever it is trusted: {line}")

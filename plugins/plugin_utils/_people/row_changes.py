@@ -89,8 +89,12 @@ def has_same_names(first: Person | Delivery | Row, second: Person | Delivery | R
 
 
 def _is_namesake(first: Person | Delivery | Row, second: Person | Delivery | Row) -> bool:
+    return _fold(first.name) == _fold(second.name)
+
+
+def _fold(name: str) -> str:
     # Through upper case, because an export in capitals has the same I for the Turkish dotless one.
-    return first.name.upper().casefold() == second.name.upper().casefold()
+    return name.upper().casefold()
 
 
 def _classify_known(person: Person, row: Row, today: datetime.date, has_departures: bool) -> RowChange:
@@ -102,10 +106,19 @@ def _classify_known(person: Person, row: Row, today: datetime.date, has_departur
         warning = f"{person.id} had left on {person.left}, and returns with new keys. If that is wrong, correct the row"
         return RowChange(Kind.RETURNS, row, warning)
     if not has_same_names(person, row):
-        return RowChange(Kind.CHANGED, row)
+        return RowChange(Kind.CHANGED, row, _warn_of_former_upn(person, row))
     if not logins.has_same_upn(person, row):
-        return RowChange(Kind.NEW_UPN, row)
+        return RowChange(Kind.NEW_UPN, row, _warn_of_former_upn(person, row))
     return RowChange(Kind.UNCHANGED if _format_names(person) == _format_names(row) else Kind.RESPELLED, row)
+
+
+def _warn_of_former_upn(person: Person, row: Row) -> str:
+    if not person.upn or logins.has_same_upn(person, row):
+        return ""
+    return (
+        f"{person.id}: a client certificate that was taken still logs in as {person.upn}. If that passes to another "
+        "person, name this one in keyops_people_resend"
+    )
 
 
 def _compare_stations(
@@ -160,7 +173,7 @@ class _Comparison:
 
     def find_mixed(self) -> dict[str, str]:
         """Return, by normalized ID, the mistake of each row that seems to be mixed with another."""
-        mixed = {}
+        mixed = dict.fromkeys(self._list_passed_names(), _explain_mixture())
         for person_id, row in self.rows.items():
             for other in self._list_addressees(row):
                 is_mistaken = self._is_mistaken_for(row, other)
@@ -169,6 +182,17 @@ class _Comparison:
                 if self._is_displaced(other, row, is_mistaken):
                     mixed.setdefault(other.normalized_id, _explain_mixture())
         return mixed
+
+    def _list_passed_names(self) -> list[str]:
+        """Return the people who stay, and take a name that another gives up at the same time."""
+        renamed = {}
+        for person_id, row in self.rows.items():
+            person = self._people.by_id.get(person_id)
+            if person and row.name and not _is_namesake(person, row):
+                renamed[person_id] = row
+        given_up = {_fold(self._people.by_id[person_id].name) for person_id in renamed}
+        takers = [row for row in renamed.values() if _fold(row.name) in given_up]
+        return [row.normalized_id for row in takers if not has_left(row, self._today)]
 
     def warn_of_rehire(self, row: Row) -> str:
         """Return a warning if a new ID gets keys for the name and address of a leaver whom its row does not name."""
@@ -233,7 +257,7 @@ class _Comparison:
 def _explain_mixture() -> str:
     remedy = offer("Restore the list if a column was sorted or shifted", "correct")
     return (
-        "addresses have passed between these rows and other people, whose mail or keys they would get, so the rows "
+        "these rows take other people's names or addresses, and could get their mail or keys, so they "
         f"were not applied. {remedy}. If each id is still the same person, {_CONFIRMATION}"
     )
 
@@ -269,6 +293,16 @@ def build_diff(changes: Mapping[str, RowChange], people: People) -> dict[str, st
             before.append(f"{_describe(people.by_id[person_id])}\n")
         after.append(f"{_describe(change.row)}: {change.kind.value}\n")
     return {"before_header": "vault", "before": "".join(before), "after_header": "list", "after": "".join(after)}
+
+
+def describe_held(changes: Mapping[str, RowChange], people: People) -> list[str]:
+    """Return a line for the first few rows that need a confirmation. Ansible shows no diff without a change."""
+    lines = []
+    for person_id, change in changes.items():
+        if change.kind in (Kind.MIXED, Kind.CONTRADICTED):
+            known = _format_names(people.by_id[person_id]) if person_id in people.by_id else "no such id"
+            lines.append(f"Not applied: {_describe(change.row)}; the vault has {known}")
+    return lines[:_MAX_NAMED_PEOPLE]
 
 
 def _describe(person: Person | Row) -> str:

@@ -139,6 +139,8 @@ def explain_missing(headers: Sequence[str], mapping: Columns) -> str:
     found = (
         f"Its headers are {names.join_first(shown, _MAX_LISTED_HEADERS)}" if shown else "No line looks like a header"
     )
+    if not set(DEPARTURES).isdisjoint(match(headers, mapping).missing):
+        found += ". Taking that column out of the mapping may let people return who have left"
     return names.escape_controls(
         f"it has no header for {', '.join(labels)}. {found}. "
         f"Export what is missing, or check and set {_format_mapping(suggested)}"

@@ -26,6 +26,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person im
     Person,
     Revocation,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.own_keys import SelectedKeys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plans import PersonPlan
@@ -104,6 +105,8 @@ def _record_departures(run: PeopleRun) -> None:
         if not run.host.check_mode:
             known = known or KnownKeys(run.host.vault, run.host.all_names)
             _record_departure(run, person, known)
+        elif any(key.not_after > run.observed.timestamp for _delivery, key in person.find_taken().values()):
+            run.record_event(summary.REVOKED, [person.id])
 
 
 def _is_in_work_directory(run: PeopleRun, copy: Copy, known: KnownKeys) -> bool:

@@ -14,10 +14,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders, unfit_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders, row_changes, unfit_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import delivery_steps
 
+REVOKED = "Certificates revoked"
 CRLS = "CRLs to publish, each on its CA's machine"
 _MAX_NAMED_PEOPLE = 10
 _DELIVERIES = {
@@ -105,6 +106,7 @@ def format_lines(run: PeopleRun) -> list[str]:
     if former:
         lines.append(f"With certificates of a former CA ({len(former)}): {join_first(former, _MAX_NAMED_PEOPLE)}")
         lines.append(f"To move them before they are due, run: {delivery_steps.format_move(run.host.inventory)}")
+    lines += row_changes.describe_held(run.plan.changes, run.observed.people)
     lines += run.progress["instructions"]
     lines += [f"Next: {step}" for step in _list_next_steps(run, totals)]
     return [escape_controls(line) for line in lines]
@@ -121,14 +123,14 @@ def _list_pending(run: PeopleRun) -> list[str]:
 
 
 def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
+    if totals["failed"]:
+        yield "correct what the error below names, and run this again."
     if run.host.check_mode:
-        if run.changed:
+        if run.changed and not totals["failed"]:
             yield "run this without --check. Check mode generates no key, and asks no CA."
         return
 
     directory = run.observed.station["directory"]
-    if totals["failed"]:
-        yield "correct what the error below names, and run this again."
     if CRLS in run.progress["events"]:
         yield "publish the CRLs. If hosts have a crl_file, run rotate to update it."
     if _list_pending(run):

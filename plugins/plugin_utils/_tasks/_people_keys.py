@@ -417,6 +417,9 @@ def _report_plan(people_run: PeopleRun) -> None:
             if delivery.cause is Cause.ADOPTED and delivery not in planned.before.deliveries:
                 people_run.record_event(summary.describe_delivery(delivery), [planned.after.id])
 
+    unknown = sorted(set(people_run.wanted.confirmed_rows) - plan.changes.keys())
+    if unknown:
+        people_run.warnings.append(f"keyops_people_confirm: no row has the id {join_first(unknown, _MAX_NAMED_PEOPLE)}")
     if plan.vanished:
         people_run.warnings.append(
             f"the list no longer has {join_first(plan.vanished, len(plan.vanished))}. Their certificates stay valid, "

@@ -572,6 +572,7 @@ CLEO = Row("9", "Cleo", ("cleo@example.com",))
     "rows",
     [
         SWAPPED,
+        [replace(ANNA, name="Ben"), replace(BEN, name="Anna")],
         [replace(ANNA, id="8"), replace(BEN, id="007")],
         [replace(CLEO, id="007"), replace(ANNA, id="8"), replace(BEN, id="9")],
         [replace(ANNA, id="8", left=PAST), replace(BEN, id="007")],
@@ -584,8 +585,16 @@ def test_mixed_rows_apply_nothing_until_they_are_confirmed(company, rows):
     assert all("keyops_people_confirm" in message for message in plan.mistakes.values())
     assert all(planned.before == planned.after for planned in plan.people.values())
 
+    assert len(row_changes.describe_held(plan.changes, company.people)) == len(rows)
+
     company.wanted["confirmed_rows"] = set(plan.mistakes)
     assert not company.plan().mistakes
+
+
+def test_new_upn_warns_that_the_former_one_still_logs_in():
+    company = Company(replace(ANNA, upn="old@example.com")).settle()
+    company.rows[0] = replace(ANNA, upn="new@example.com")
+    assert "still logs in as old@example.com" in company.plan().changes["007"].message
 
 
 @pytest.mark.parametrize(
