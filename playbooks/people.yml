@@ -4,7 +4,7 @@
 ---
 # Give the people in keyops_people their keys, and keep them current (docs/how-to/people.md):
 #   ansible-playbook -i inventory keyops.lifecycle.people
-# For named people, add keyops_reason and one of keyops_people_resend, keyops_people_new_device and keyops_people_lost_device.
+# For named people, add keyops_reason and one of keyops_people_resend, keyops_people_add_device, keyops_people_new_device and keyops_people_lost_device.
 - name: Require a host to work on
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:

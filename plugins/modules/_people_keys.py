@@ -67,6 +67,11 @@ options:
     type: list
     elements: str
     default: []
+  add_device:
+    description: The variable C(keyops_people_add_device).
+    type: list
+    elements: str
+    default: []
   lost_device:
     description: The variable C(keyops_people_lost_device).
     type: list
@@ -178,6 +183,7 @@ ARGUMENT_SPEC = {
     "confirm": {"type": "list", "elements": "str", "default": []},
     "resend": {"type": "list", "elements": "str", "default": []},
     "new_device": {"type": "list", "elements": "str", "default": []},
+    "add_device": {"type": "list", "elements": "str", "default": []},
     "lost_device": {"type": "list", "elements": "str", "default": []},
     "reason": {"type": "str"},
     "revoked_by_hand": {"type": "list", "elements": "str", "default": []},

@@ -93,6 +93,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     confirm: list[str]
     resend: list[str]
     new_device: list[str]
+    add_device: list[str]
     lost_device: list[str]
     reason: str | None
     revoked_by_hand: list[str]

@@ -82,7 +82,8 @@ def read(
     keys = []
     for person in people:
         if not person.left:
-            keys += [key for _delivery, key in (*person.find_current().values(), *person.find_taken().values())]
+            for latest in (person.find_current(), person.find_taken(), person.find_importable()):
+                keys += [key for _delivery, key in latest.values()]
 
     archived = {key.key_id for key in keys if not key.signs}
     unidentified = {entry for entry, issuer in issuers.items() if not issuer.ca_id}

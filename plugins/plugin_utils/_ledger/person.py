@@ -47,8 +47,13 @@ class Cause(enum.Enum):
     RESEND = "resend"
     NEW_DEVICE = "new_device"
     LOST_DEVICE = "lost_device"
+    ADD_DEVICE = "add_device"  # signing keys for a further device, in addition to the current ones
     HISTORY = "history"  # all decryption keys, after a quorum
     ADOPTED = "adopted"  # no file: a key that the person already has counts as current
+
+
+#: The orders that are followed by a history.
+FOR_DEVICES = (Cause.NEW_DEVICE, Cause.LOST_DEVICE, Cause.ADD_DEVICE)
 
 
 @dataclass(frozen=True)
@@ -147,19 +152,24 @@ class Delivery:
 
     @property
     def supplies_keys(self) -> bool:
-        """Whether the person has its new keys, or will have them once the file is taken."""
-        if self.is_history:
+        """Whether the person has its keys as current ones, or will have them once the file is taken."""
+        if self.cause in (Cause.HISTORY, Cause.ADD_DEVICE):
             return False
         return self.stage is Stage.TAKEN or (self.has_file and not self.is_withdrawn)
 
 
 @dataclass(frozen=True)
 class Order:
-    """An operator's request for new keys. ``kind`` and ``reason`` identify it, so that a repetition starts nothing."""
+    """An operator's request for new keys. ``kind`` and ``reason`` identify it, so that a repetition starts nothing.
+
+    Attributes:
+        first_delivery: For an added device, the number of the first delivery that can have its signing keys.
+    """
 
     kind: Cause
     reason: str
     created: str
+    first_delivery: int = 0
 
 
 @dataclass(frozen=True)
@@ -226,6 +236,10 @@ class Person:
         """The number of the person's next delivery."""
         return self.deliveries[-1].number + 1 if self.deliveries else 1
 
+    def find_last_replacement(self) -> Order | None:
+        """Return the last order that has replaced the person's keys."""
+        return next((order for order in reversed(self.orders) if order.kind is not Cause.ADD_DEVICE), None)
+
     def find_current(self) -> dict[str, tuple[Delivery, DeliveredKey]]:
         """Return, by entry, the latest key that the person has or is about to take. It may be expired or revoked."""
         supplying = [delivery for delivery in self.deliveries if delivery.supplies_keys]
@@ -235,6 +249,12 @@ class Person:
         """Return, by entry, the latest key whose file has left the station. It may be expired or revoked."""
         supplying = [delivery for delivery in self.deliveries if delivery.supplies_keys]
         return _select_latest(delivery for delivery in supplying if delivery.stage is Stage.TAKEN)
+
+    def find_importable(self) -> dict[str, tuple[Delivery, DeliveredKey]]:
+        """Return, by entry, the latest current key whose page has left the station too."""
+        current = [delivery for delivery in self.deliveries if delivery.number >= self.current_from]
+        taken = [delivery for delivery in current if delivery.supplies_keys and delivery.stage is Stage.TAKEN]
+        return _select_latest(delivery for delivery in taken if delivery.page not in delivery.waiting)
 
     def list_delivered_key_ids(self) -> set[str]:
         """Return the keys in all files that were ever written for the person, and the adopted ones."""

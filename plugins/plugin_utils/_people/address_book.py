@@ -2,19 +2,33 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep a directory with the certificates that others may use: the latest valid ones whose file has been taken."""
+"""Keep a directory with the certificates that others may use: the latest valid ones whose file has been taken.
+
+A person cannot import a file without its page. So a usable certificate stays until its successor's page is taken too,
+or until it is about to expire.
+"""
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Iterator, Mapping
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, unexpired_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, DeliveredKey, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    Cause,
+    DeliveredKey,
+    Delivery,
+    Person,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import delivery_plans, file_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+
+#: Mail programs and directories need some days to pass a new certificate on.
+_LAST_DAYS = datetime.timedelta(days=3)
 
 
 def update(run: PeopleRun) -> None:
@@ -47,15 +61,25 @@ def _list_usable(run: PeopleRun, person: Person, addressees: Mapping[str, str]) 
     """Yield the person's taken keys that are usable, and whose addresses have not passed to another person."""
     if run.has_left(person):
         return
-    criteria = Criteria(run.observed.now)
-    never_arrived = bool(person.orders) and person.orders[-1].kind is Cause.RESEND
-    for delivery, key in person.find_taken().values():
-        if never_arrived and delivery.number < person.current_from:
-            continue
-        reasons = delivery_plans.find_reasons(delivery, key, run.observed, criteria)
-        has_own_addresses = all(addressees.get(address, person.id) == person.id for address in delivery.addresses)
-        if has_own_addresses and not delivery_plans.is_unusable(person, delivery, key, reasons):
+    imported = person.find_importable()
+    for entry, (delivery, key) in person.find_taken().items():
+        former_delivery, former_key = imported.get(entry, (delivery, key))
+        lasts = times.parse(former_key.not_after) - run.observed.now > _LAST_DAYS
+        if lasts and _is_usable(run, person, former_delivery, former_key, addressees):
+            yield former_key
+        elif _is_usable(run, person, delivery, key, addressees):
             yield key
+
+
+def _is_usable(
+    run: PeopleRun, person: Person, delivery: Delivery, key: DeliveredKey, addressees: Mapping[str, str]
+) -> bool:
+    order = person.find_last_replacement()
+    if order and order.kind is Cause.RESEND and delivery.number < person.current_from:
+        return False  # it may never have arrived
+    reasons = delivery_plans.find_reasons(delivery, key, run.observed, Criteria(run.observed.now))
+    has_own_addresses = all(addressees.get(address, person.id) == person.id for address in delivery.addresses)
+    return has_own_addresses and not delivery_plans.is_unusable(person, delivery, key, reasons)
 
 
 def _read_certificates(run: PeopleRun, keys: Mapping[str, DeliveredKey]) -> dict[str, str]:

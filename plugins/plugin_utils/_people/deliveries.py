@@ -12,8 +12,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Is
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import new_keys, orders, packing, summary
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    FOR_DEVICES,
+    Delivery,
+    Person,
+    Stage,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import new_keys, packing, summary
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.histories import Histories
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.new_keys import WaitingCsrs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
@@ -82,7 +87,7 @@ def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
 
     # The keys of a history are chosen only after those of a new file are archived.
     unchosen = [person.id for person, delivery in started if delivery.is_history and not delivery.keys]
-    ordered = [person_id for person_id in unchosen if run.wanted.orders.get(normalize(person_id)) in orders.FOR_DEVICES]
+    ordered = [person_id for person_id in unchosen if run.wanted.orders.get(normalize(person_id)) in FOR_DEVICES]
     run.changed |= bool(ordered)
     run.record_event("Recovery requested", ordered)
 

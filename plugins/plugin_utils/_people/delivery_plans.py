@@ -196,18 +196,37 @@ def adopt(person: Person, observed: Observed) -> Person:
 def start_if_needed(person: Person, wanted: Wanted, observed: Observed) -> Person:
     """Start a delivery for the entries for which the person needs a new key, or add them to one without a file."""
     causes = _find_causes(person, wanted, observed, observed.now)
+    needed = _find_causes(person, wanted, observed, observed.now + _SAME_RENEWAL) if causes else {}
+    for entry in _list_owed_to_added_device(person, wanted):
+        causes.setdefault(entry, Cause.ADD_DEVICE)
     if not causes:
         return person
 
     unfinished = [delivery for delivery in person.deliveries if delivery.is_in_progress and not delivery.is_history]
-    delivery = unfinished[-1] if unfinished else _build(person, next(iter(causes.values())), observed)
-    if delivery.has_file or not observed.is_own(delivery) or causes.keys() <= set(delivery.entries):
+    cause = next(iter(causes.values()))
+    delivery = unfinished[-1] if unfinished else _build(person, cause, observed)
+    if delivery.has_file or not observed.is_own(delivery):
         return person
+    if delivery.cause is Cause.ADD_DEVICE:  # with any other cause, it is for all devices
+        delivery = replace(delivery, cause=cause)
+    if causes.keys() <= set(delivery.entries):
+        return person.with_delivery(delivery)
     if wanted.login_entries.isdisjoint(delivery.entries):
         delivery = replace(delivery, upn=person.upn)
-    needed = _find_causes(person, wanted, observed, observed.now + _SAME_RENEWAL)
-    entries = tuple(dict.fromkeys([*delivery.entries, *needed]))
+    entries = tuple(dict.fromkeys([*delivery.entries, *needed, *causes]))
     return person.with_delivery(replace(delivery, entries=entries, spec=_compute_spec(delivery, entries, wanted)))
+
+
+def _list_owed_to_added_device(person: Person, wanted: Wanted) -> list[str]:
+    """Return the signing entries that no delivery has had since the last order, if that has added a device."""
+    if not person.orders or person.orders[-1].kind is not Cause.ADD_DEVICE:
+        return []
+    owed = set(wanted.signing_entries)
+    for delivery in person.deliveries:
+        has_failed = delivery.is_withdrawn and delivery.stage is not Stage.TAKEN
+        if delivery.number >= person.orders[-1].first_delivery and not has_failed:
+            owed -= set(delivery.entries)
+    return sorted(owed)
 
 
 def start(person: Person, cause: Cause, observed: Observed) -> Person:
@@ -260,8 +279,9 @@ def _explain_missing_key(person: Person) -> Cause:
     if not person.current_from:
         return Cause.JOINED
     last_supplied = supplied[-1].created if supplied else ""
-    if person.orders and person.orders[-1].created >= last_supplied:
-        return person.orders[-1].kind
+    order = person.find_last_replacement()
+    if order and order.created >= last_supplied:
+        return order.kind
     return Cause.RETURNED
 
 

@@ -33,6 +33,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    FOR_DEVICES,
+    Cause,
     DeliveredKey,
     Delivery,
     Person,
@@ -47,6 +49,11 @@ _MAX_REASON_LENGTH = 500
 #: It leaves room for the recipient in the reason.
 _MAX_CAUTION_LENGTH = 220
 _MAX_NAMED_ADDRESSES = 3
+_OCCASIONS = {
+    Cause.NEW_DEVICE: "after a new device",
+    Cause.LOST_DEVICE: "after a lost device",
+    Cause.ADD_DEVICE: "for an added device",
+}
 
 
 @dataclass
@@ -67,7 +74,7 @@ class Histories:
         run = self.run
         for person, delivery in run.list_deliveries():
             is_started = delivery.is_history and delivery.is_in_progress and delivery.stage is Stage.STARTED
-            is_ordered = run.wanted.orders.get(person.normalized_id) in orders.FOR_DEVICES
+            is_ordered = run.wanted.orders.get(person.normalized_id) in FOR_DEVICES
             if not is_started or not run.plan.people[person.normalized_id].is_served or person.id in skipped:
                 continue
             if is_ordered or self._awaits_only_its_file(delivery):
@@ -149,10 +156,10 @@ class Histories:
         return movements.recovered - movements.removed
 
     def _build_request(self, person: Person, delivery: Delivery, owner: str) -> protocol.HistoryRequest:
-        order = [order for order in person.orders if order.kind in orders.FOR_DEVICES][-1]
+        order = [order for order in person.orders if order.kind in FOR_DEVICES][-1]
         # The names in the delivery do not change, so neither does the request.
         recipient = f"{delivery.name} <{delivery.addresses[0]}>, id {person.id}"
-        reason = f"All decryption keys for {recipient}, after a {order.kind.value.replace('_', ' ')}: {order.reason}"
+        reason = f"All decryption keys for {recipient}, {_OCCASIONS[order.kind]}: {order.reason}"
         keys = [key for key in delivery.keys if key.key_owner == owner]
         foreign = self._list_foreign_addresses(person, keys)
         if foreign:

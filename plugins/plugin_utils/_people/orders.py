@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spe
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
     CESSATION,
+    FOR_DEVICES,
     KEY_COMPROMISE,
     Cause,
     Order,
@@ -30,8 +31,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion
 
 #: How long the agents have to approve a history.
 REQUEST_LIFETIME = datetime.timedelta(days=7)
-#: The orders that are followed by a history.
-FOR_DEVICES = (Cause.NEW_DEVICE, Cause.LOST_DEVICE)
 
 
 def get_variable(kind: Cause) -> str:
@@ -118,11 +117,13 @@ def explain_repetition(person: Person, kind: Cause, reason: str, now: datetime.d
 
 
 def apply(person: Person, kind: Cause, reason: str, observed: Observed, is_served: bool) -> Person:
-    """Return the person after a new order, with no current key.
+    """Return the person after a new order. Only with an added device do their keys stay current.
 
     Args:
         is_served: Whether the person gets deliveries. A lost device is reported for others too.
     """
+    if kind is Cause.ADD_DEVICE:
+        return _add_device(person, reason, observed)
     if kind is Cause.LOST_DEVICE:
         key_ids = person.list_delivered_key_ids().union(observed.earlier_keys.get(person.normalized_id, ()))
         person = person.with_revocations(Revocation(key_id, KEY_COMPROMISE) for key_id in sorted(key_ids))
@@ -137,6 +138,15 @@ def apply(person: Person, kind: Cause, reason: str, observed: Observed, is_serve
     if kind in FOR_DEVICES and is_served:
         return delivery_plans.start(person, Cause.HISTORY, observed)
     return person
+
+
+def _add_device(person: Person, reason: str, observed: Observed) -> Person:
+    """Note the order, and start its history in place of an unfinished one. Nothing is revoked."""
+    unfinished = [delivery for delivery in person.deliveries if delivery.is_in_progress]
+    person = delivery_plans.withdraw(person, [delivery for delivery in unfinished if delivery.is_history])
+    without_file = [delivery.number for delivery in unfinished if not (delivery.is_history or delivery.has_file)]
+    order = Order(Cause.ADD_DEVICE, reason, observed.timestamp, min(without_file, default=person.next_number))
+    return delivery_plans.start(replace(person, orders=(*person.orders, order)), Cause.HISTORY, observed)
 
 
 def _list_signing_key_ids(person: Person) -> list[str]:

@@ -34,6 +34,7 @@ class Wanted:
         confirmed_rows: The rows that the operator has confirmed, although they seem to be mistakes.
         can_deliver: False if something is missing that only deliveries need. Only departures and orders then apply.
         login_entries: The names of the entries whose certificates have the person's UPN.
+        signing_entries: The names of the entries whose keys have no archive.
     """
 
     staff: StaffList
@@ -46,6 +47,7 @@ class Wanted:
     confirmed_rows: Collection[str] = ()
     can_deliver: bool = True
     login_entries: frozenset[str] = frozenset()
+    signing_entries: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Delivery, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    FOR_DEVICES,
+    Cause,
+    Delivery,
+    Person,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders, row_changes, unfit_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import delivery_steps
@@ -30,6 +35,7 @@ _DELIVERIES = {
     Cause.RESEND: "New file, in place of one that never arrived",
     Cause.NEW_DEVICE: "New file, for a new device",
     Cause.LOST_DEVICE: "New file, after a lost device",
+    Cause.ADD_DEVICE: "New file, for an added device",
     Cause.HISTORY: "New file with all decryption keys",
     Cause.ADOPTED: "An existing key counts as current",
 }
@@ -148,7 +154,7 @@ def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
 
 
 def _format_repetition(run: PeopleRun, person: Person) -> str:
-    order = [order for order in person.orders if order.kind in orders.FOR_DEVICES][-1]
+    order = [order for order in person.orders if order.kind in FOR_DEVICES][-1]
     variables = [
         format_variable(orders.get_variable(order.kind), person.id),
         format_variable("keyops_reason", order.reason),

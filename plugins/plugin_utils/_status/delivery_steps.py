@@ -20,7 +20,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Delivery, Order, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    FOR_DEVICES,
+    Cause,
+    Delivery,
+    Order,
+    Person,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import deliveries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.deliveries import Deliveries
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -151,7 +157,7 @@ def _recommend_for_histories(present: Iterable[Person], inventory: Sequence[str]
 def _find_waiting_order(person: Person) -> Order | None:
     if not any(delivery.is_in_progress and delivery.is_history for delivery in person.deliveries):
         return None
-    orders = [order for order in person.orders if order.kind in (Cause.NEW_DEVICE, Cause.LOST_DEVICE)]
+    orders = [order for order in person.orders if order.kind in FOR_DEVICES]
     return orders[-1] if orders else None
 
 

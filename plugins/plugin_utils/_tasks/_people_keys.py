@@ -48,7 +48,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import pe
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import FOR_DEVICES, Cause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
@@ -198,6 +198,7 @@ def _prepare(task: _Task) -> PeopleRun:
         before,
         confirmed,
         can_deliver=not obstacles.errors,
+        signing_entries=frozenset(name for name, entry in settings.entries.items() if entry.usage in SIGNING),
         login_entries=frozenset(name for name, entry in settings.entries.items() if entry.is_for_login),
     )
     expected = location_notes.find_expected(task.vault, task.host) if inspected else {}
@@ -229,6 +230,7 @@ def _read_orders(params: protocol.Options) -> dict[Cause, list[str]]:
     names = {
         Cause.RESEND: params["resend"],
         Cause.NEW_DEVICE: params["new_device"],
+        Cause.ADD_DEVICE: params["add_device"],
         Cause.LOST_DEVICE: params["lost_device"],
     }
     if any(names.values()):
@@ -374,7 +376,7 @@ def _add_archived_keys(
         is_known = person and (person.addresses, person.former_owners) == (row.addresses, row.former_owners)
         if not is_known:
             new_rows.append(row)
-        if not is_known or wanted.orders.get(row.normalized_id) in orders.FOR_DEVICES:
+        if not is_known or wanted.orders.get(row.normalized_id) in FOR_DEVICES:
             rows_to_compare.append(row)
     if not rows_to_compare:
         return observed

@@ -8,6 +8,7 @@ keyops_people_plaintext_pages: false
 keyops_people_keep_valid: false
 keyops_people_resend: []
 keyops_people_new_device: []
+keyops_people_add_device: []
 keyops_people_lost_device: []
 keyops_issuer: {}
 keyops_recovery_groups: []

@@ -62,8 +62,13 @@ argument_specs:
         type: list
         elements: str
         default: []
+      keyops_people_add_device:
+        description: IDs or addresses of people with a further device. It gets signing keys and, after a quorum's approval, all their decryption keys.
+        type: list
+        elements: str
+        default: []
       keyops_people_lost_device:
-        description: Like C(keyops_people_new_device), but the keys that were delivered before are also banned and revoked.
+        description: Like C(keyops_people_new_device), but all earlier keys are also banned and revoked.
         type: list
         elements: str
         default: []

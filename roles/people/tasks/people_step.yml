@@ -22,6 +22,7 @@
         confirm: "{{ keyops_people_confirm | default([], true) }}"
         resend: "{{ keyops_people_resend | default([], true) }}"
         new_device: "{{ keyops_people_new_device | default([], true) }}"
+        add_device: "{{ keyops_people_add_device | default([], true) }}"
         lost_device: "{{ keyops_people_lost_device | default([], true) }}"
         reason: "{{ keyops_reason | default(omit, true) }}"
         revoked_by_hand: "{{ keyops_revoked_by_hand | default([], true) }}"

@@ -385,6 +385,8 @@ class Ledger:
     def _record_release(self, parcel: Parcel, note: dict) -> None:
         histories = [delivery["file"] for delivery in note["deliveries"] if delivery["cause"] == "history"]
         parcel.is_history = parcel.name in map(os.path.basename, histories)
+        added = [delivery["file"] for delivery in note["deliveries"] if delivery["cause"] == "add_device"]
+        parcel.is_for_added_device = parcel.name in map(os.path.basename, added)
         parcel.is_released = True
         self._released = [*self._released, parcel]
         for key_id in parcel.keys:

@@ -32,6 +32,7 @@ class Parcel:
         keys: By key ID, the private keys.
         certificates: Those of the keys, and those of CAs.
         is_history: Whether the vault's note calls it a history.
+        is_for_added_device: Whether its keys come in addition to the person's current ones.
         is_released: Whether it was ever in the directory from which people take it.
         is_taken: Whether the help desk has it.
     """
@@ -42,6 +43,7 @@ class Parcel:
     keys: dict[str, object] = field(repr=False)
     certificates: list[x509.Certificate] = field(repr=False)
     is_history: bool = False
+    is_for_added_device: bool = False
     is_released: bool = False
     is_taken: bool = False
 

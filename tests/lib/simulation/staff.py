@@ -18,7 +18,7 @@ from simulation.hosts import Host
 STATION = "station"
 ENCRYPTION = "smime_encryption"
 SIGNING = "smime_signing"
-ORDER_KINDS = RESEND, NEW_DEVICE, LOST_DEVICE = ("resend", "new_device", "lost_device")
+ORDER_KINDS = RESEND, NEW_DEVICE, LOST_DEVICE, ADD_DEVICE = ("resend", "new_device", "lost_device", "add_device")
 _FIRST_NAMES = ("Uma", "Vito", "Wanda", "Xaver", "Yara", "Zoë")
 #: The spreadsheet has these headers, which need a mapping.
 _EXPORT_HEADERS = {"id": "Personnel no.", "left": "Last day of work"}

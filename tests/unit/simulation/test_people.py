@@ -417,3 +417,39 @@ def test_a_corrected_address_withdraws_the_waiting_file(staff_site):
     wrong, corrected = staff_site.list_parcels(person)
     assert all(map(staff_site.is_revoked, staff_site.list_keys(wrong)))
     assert staff_site.take(person) == [corrected]
+
+
+@pytest.mark.system
+def test_an_added_device_gets_its_keys_and_nothing_is_revoked(staff_site):
+    person = staff_site.supply()
+    decrypting, _signing = staff_site.list_keys(*staff_site.list_parcels(person))
+    order = staff_site.order(person, "add_device")
+
+    _succeed(staff_site, _CAREFULLY, **order)
+    assert [key.signs for key in staff_site.list_keys(*staff_site.take(person))] == [True]
+    staff_site.approve()
+    _succeed(staff_site, **order)
+
+    assert staff_site.list_keys(*staff_site.take(person)) == [decrypting]
+    assert not staff_site.simulation.state.revoked
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("event", ["page taken", "about to expire"])
+def test_the_address_book_waits_for_the_page_of_a_renewal(staff_site, event):
+    person = staff_site.supply()
+    staff_site.clock.advance(days=65)
+    _succeed(staff_site)
+    published = staff_site.staff.list_waiting("certificates")[0]
+    old = published.read_text()
+    staff_site.staff.take(person, ("files",))
+    _succeed(staff_site)
+    assert published.read_text() == old
+
+    if event == "page taken":
+        staff_site.take(person)
+    else:
+        staff_site.clock.advance(days=23)
+    _succeed(staff_site)
+
+    assert published.read_text() != old

@@ -21,7 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Fo
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Revocation
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Order, Person, Revocation
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -30,6 +30,7 @@ _FORMAT_V1 = "keyops-person/1"
 #: The members that version 1 lacks, which get their defaults; and those that only it has, which are ignored.
 _ADDED_MEMBERS: Mapping[type, set[str]] = {
     Person: {"forgotten_key_ids", "trusted_from", "written_addresses", "upn"},
+    Order: {"first_delivery"},
     Delivery: {"page_key_id", "written_addresses", "upn"},
 }
 _REMOVED_MEMBERS: Mapping[type, set[str]] = {Revocation: {"waits"}}

@@ -64,7 +64,7 @@ def find_latest(candidates: list[Parcel]) -> dict[str, x509.Certificate]:
     """Return, by purpose, the certificate in the last of these files that has new keys of that purpose."""
     latest = {}
     for parcel in candidates:
-        if not parcel.is_history:
+        if not (parcel.is_history or parcel.is_for_added_device):
             certificates = sorted(parcel.list_certificates(), key=lambda certificate: certificate.not_valid_after_utc)
             latest.update({get_purpose(certificate): certificate for certificate in certificates})
     return latest
@@ -204,10 +204,17 @@ def check_deliveries_have_a_cause(step: Transition) -> Iterator[str]:
         others = [other for other in list_new_parcels(step) if other.person_id == employee.id and not other.is_history]
         is_needed = list_lacking(step, step.before, employee, now + _DUE) and len(others) == 1
         is_needed = is_needed or (len(others) == 2 and _was_interrupted(step, employee))
+        is_needed = is_needed or (parcel.is_for_added_device and _replaces_withdrawn_file(step, employee, parcel))
         is_excused = step.ledger.has_unmerged_rollback or _was_dismissed(step, employee)
         is_excused |= any(is_unconfirmed(step.before, other) for other in list_parcels(step.before, employee)[-1:])
         require(is_needed or is_excused, "people: no cause", f"{employee.id} did not need {parcel.name}")
         yield "people: a delivery is needed"
+
+
+def _replaces_withdrawn_file(step: Transition, employee: Employee, parcel: Parcel) -> bool:
+    """Return whether the person's previous file of new keys has gone without being taken."""
+    earlier = [other for other in list_parcels(step.after, employee) if other is not parcel and not other.is_history]
+    return bool(earlier) and not earlier[-1].is_taken and earlier[-1] not in step.after.parcels.values()
 
 
 def _was_interrupted(step: Transition, employee: Employee) -> bool:

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,10 +16,12 @@ from cryptography.hazmat.primitives import hashes
 from simulation import parcels, pki
 from simulation.checks import deliveries, departures
 from simulation.checks.transition import Transition, require
-from simulation.staff import LOST_DEVICE, RESEND, Employee, Order
+from simulation.staff import ADD_DEVICE, LOST_DEVICE, RESEND, SIGNING, Employee, Order
 
 #: The warning for an order that starts nothing, because an earlier one of its kind is unfinished.
 _CONTINUED = "this run continues the unfinished order"
+#: Until this long before its expiry, a certificate stays published while its successor's page waits.
+_LAST_DAYS = datetime.timedelta(days=3)
 
 
 def _is_complete(step: Transition) -> bool:
@@ -87,6 +90,10 @@ def check_ended_keys_are_revoked(step: Transition) -> Iterator[str]:
 
 
 def _check_order(step: Transition, order: Order) -> Iterator[str]:
+    if order.kind == ADD_DEVICE:
+        is_served = order.has_delivered or SIGNING not in step.world.staff.purposes
+        require(is_served, "people: no keys", "an added device has no signing key")
+        return
     require(order.has_delivered, "people: no keys", f"the order {order.kind} has delivered nothing")
     for key_id in order.earlier:
         key = step.ledger.keys[key_id]
@@ -129,7 +136,8 @@ def check_revocations_have_a_cause(step: Transition) -> Iterator[str]:
         if key.key_id not in taken:
             continue
         employee = step.world.staff.employees[taken[key.key_id].person_id]
-        is_ordered = any(key.signs or order.kind == LOST_DEVICE for order in employee.orders)
+        kinds = {order.kind for order in employee.orders} - {ADD_DEVICE}
+        is_ordered = LOST_DEVICE in kinds or (key.signs and kinds)
         is_banned = step.before.vault.has(f"freezes/ban/{key.key_id}")
         require(is_ordered or is_banned or employee.may_have_left, "people: revoked", f"{key.name} of {employee.id}")
         yield "people: a revocation has a cause"
@@ -160,7 +168,15 @@ def check_address_book(step: Transition) -> Iterator[str]:
         taken = [parcel for parcel in released if parcel.is_taken and not deliveries.is_unconfirmed(step.after, parcel)]
         newest = deliveries.find_latest(released).values()
         was_resent = any(order.kind == RESEND for order in employee.orders)
-        for purpose, certificate in deliveries.find_latest(taken).items():
+        pages = {path.name.partition(".txt")[0] for path in staff.list_waiting("pages")}
+        imported = deliveries.find_latest([parcel for parcel in taken if Path(parcel.name).stem not in pages])
+        for purpose, latest in deliveries.find_latest(taken).items():
+            former = imported.get(purpose, latest)
+            stays = deliveries.is_usable(step.after, former, now + _LAST_DAYS) and not _has_passed_on(
+                step, employee, former
+            )
+            # An order may have ended the former key's use without a revocation.
+            certificate = former if stays and (former in published or not employee.orders) else latest
             name = published.pop(certificate, None)
             detail = f"{purpose} of {employee.id}"
             is_ended = _has_left(step, employee) or _has_passed_on(step, employee, certificate)

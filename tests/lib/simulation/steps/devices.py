@@ -10,7 +10,7 @@ from simulation.checks import deliveries
 from simulation.choices import Choices
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
-from simulation.staff import LOST_DEVICE, NEW_DEVICE, RESEND, Employee, Order
+from simulation.staff import ADD_DEVICE, LOST_DEVICE, NEW_DEVICE, RESEND, Employee, Order
 from simulation.steps import agents
 from simulation.steps.registry import step
 from simulation.steps.staff import choose_employee, choose_manner, choose_night, get_staff, list_working, pass_night
@@ -66,6 +66,12 @@ def new_device(simulation: Simulation, choices: Choices) -> None:
 def lost_device(simulation: Simulation, choices: Choices) -> None:
     """Report a lost device."""
     _order(simulation, choices, LOST_DEVICE)
+
+
+@step("staff", weight=2)
+def add_device(simulation: Simulation, choices: Choices) -> None:
+    """Order signing keys and the history for a further device."""
+    _order(simulation, choices, ADD_DEVICE)
 
 
 @step("staff", weight=4)

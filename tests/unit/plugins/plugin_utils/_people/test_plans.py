@@ -60,7 +60,7 @@ class Company:
         self.work = {}
         self.waiting = set()
         self.observed = {}
-        self.wanted = {}
+        self.wanted = {"signing_entries": frozenset({"sign"})}
         self.has_departures = True
         self.station = "station"
         self._key_ids = (f"{number:064x}" for number in itertools.count(1))
@@ -298,6 +298,37 @@ def test_order_brings_new_keys_and_revokes_only_signing_certificates(company, ki
     plan = company.plan({"007": kind})
     assert list_started(plan) == {"007": [*history, (kind, BOTH)]}
     assert list_revocations(plan) == {(company.get_key_id("sign"), CESSATION)}
+
+
+def test_added_device_gets_signing_keys_and_a_history_and_changes_nothing_else(company):
+    current = company.people.by_id["007"].find_current()
+    plan = company.run({"007": Cause.ADD_DEVICE})
+    assert list_started(plan) == {"007": [(Cause.HISTORY, ()), (Cause.ADD_DEVICE, ("sign",))]}
+    assert not list_revocations(plan)
+    assert company.people.by_id["007"].find_current() == current
+    assert is_idle(company.plan({"007": Cause.ADD_DEVICE}))
+
+
+def test_renewal_and_loss_cover_an_added_device(company):
+    company.now += datetime.timedelta(days=200)
+    company.run({"007": Cause.ADD_DEVICE})
+    (added,) = company.settle().people.by_id["007"].deliveries[-1].keys
+    assert (added.key_id, KEY_COMPROMISE) in list_revocations(company.plan({"007": Cause.LOST_DEVICE}))
+    company.now += datetime.timedelta(days=140)
+    assert list_started(company.plan())["007"] == [(Cause.DUE, BOTH)]
+
+
+def test_added_device_gets_other_keys_if_the_station_loses_them(company):
+    company.run({"007": Cause.ADD_DEVICE}, stage=Stage.STARTED)
+    company.work.clear()
+    assert list_started(company.plan()) == {"007": [(Cause.ADD_DEVICE, ("sign",))]}
+
+
+def test_unfinished_keys_of_an_added_device_become_part_of_a_renewal(company):
+    company.run({"007": Cause.ADD_DEVICE}, stage=Stage.STARTED)
+    company.now += datetime.timedelta(days=340)
+    delivery = company.plan().people["007"].after.deliveries[-1]
+    assert (delivery.cause, set(delivery.entries)) == (Cause.DUE, set(BOTH))
 
 
 def test_lost_device_ends_every_key_that_was_ever_delivered(company):
@@ -547,6 +578,7 @@ def test_note_of_version_1_is_read_with_exactly_its_own_members(company, vault):
         del delivery["written_addresses"], delivery["upn"], delivery["page_key_id"]
     del note["person"]["written_addresses"], note["person"]["upn"]
     del note["person"]["forgotten_key_ids"], note["person"]["trusted_from"]
+    del note["person"]["orders"][0]["first_delivery"]
     note["person"]["revocations"][0]["waits"] = True
     assert person_notes.parse(canonical.dumps(note)) == anna
 
