@@ -96,7 +96,7 @@ class UnusedSuccessor(RemovalEvidence):
 
 @dataclass(frozen=True)
 class UndeliveredKey(RemovalEvidence):
-    """The key is in the working directory of a person's delivery that has ended, and is in no released file."""
+    """The key is in the working directory of a person's delivery that has given it up, and in no released file."""
 
     token: str
 

@@ -52,6 +52,8 @@ try:
 except ImportError as error:
     record_missing_library(error)
 
+#: keyEncipherment or digitalSignature is enough (RFC 8550 section 4.4.2), and AD CS's templates grant no more.
+_OPTIONAL_FOR_MAIL = frozenset({"dataEncipherment", "nonRepudiation"})
 #: The refusal of ``require_currently_valid``. A host's note of a refusal keeps only this text.
 _NOT_VALID = re.compile(r"it is not currently valid \(valid from ([-0-9T:]+Z) to ([-0-9T:]+Z)\)")
 
@@ -443,6 +445,14 @@ def _omit_host_names(subject: x509.Name, host_names: Iterable[str]) -> x509.Name
     return x509.Name(rdns)
 
 
+def _list_expected_bits(csr: Content, facts: CertificateFacts) -> tuple[str, ...]:
+    """Return the requested key usage bits, without those that the CA has omitted, and that mail does not need."""
+    if set(csr.purposes) != {usages.EXTENDED_KEY_USAGES["emailProtection"]}:
+        return csr.key_usage
+    omitted = _OPTIONAL_FOR_MAIL.difference(facts.key_usage or ())
+    return tuple(bit for bit in csr.key_usage if bit not in omitted) or csr.key_usage
+
+
 def _list_constraint_differences(
     certificate: IssuedCertificate, terms: Requirements, usages_are_reported: bool
 ) -> Iterator[str]:
@@ -454,7 +464,8 @@ def _list_constraint_differences(
     facts = certificate.facts
     csr = terms.requested
     if not usages_are_reported:
-        for requested, granted in ((csr.key_usage, facts.key_usage), (csr.purposes, facts.extended_key_usage)):
+        bits = _list_expected_bits(csr, facts)
+        for requested, granted in ((bits, facts.key_usage), (csr.purposes, facts.extended_key_usage)):
             if requested and granted and set(requested) != set(granted):
                 yield f"it allows {_format_purposes(granted)} instead of {_format_purposes(requested)}"
     if "keyCertSign" in csr.key_usage and csr.certificate_authority and not facts.is_authority:

@@ -14,6 +14,7 @@ All times are in the vault's format, in which they sort as text.
 from __future__ import annotations
 
 import enum
+import posixpath
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
@@ -103,7 +104,9 @@ class Delivery:
         updated: When it reached its stage.
         name: The person's name in its certificates; likewise ``addresses``, ``written_addresses`` and ``upn``.
         entries: The names of the entries of ``keyops_people_keys`` for which it has keys.
-        spec: A digest of what its keys and certificates must be like.
+        fingerprints: For each of those entries, a digest of what its key and certificate must be like.
+        spec: One digest for all entries, which a note of version 1 has instead.
+        abandoned: The file names, without suffix, of its keys for entries that have since been changed or removed.
         keys: They are known from the stage WRITTEN on; those of a history from its recovery request on.
         digest: The SHA-256 digest of the file.
         file: The path on the station from which the file is taken; likewise ``page``.
@@ -134,6 +137,26 @@ class Delivery:
     page_key_id: str = ""
     written_addresses: tuple[str, ...] = ()
     upn: str = ""
+    fingerprints: tuple[str, ...] = ()
+    abandoned: tuple[str, ...] = ()
+
+    def name_key(self, entry: str) -> str:
+        """Return the file name, without suffix, of an entry's key. It is never that of an abandoned key."""
+        name = entry
+        number = 1
+        while name in self.abandoned:
+            number += 1
+            name = f"{entry}_{number}"
+        return name
+
+    def has_abandoned(self, path: str) -> bool:
+        """Return whether a key or certificate in its working directory was for an entry that has since changed."""
+        name, _suffix = posixpath.splitext(posixpath.basename(path))
+        return name in self.abandoned
+
+    def needs(self, path: str) -> bool:
+        """Return whether a key or certificate in its working directory may still enter its file."""
+        return self.is_in_progress and not self.has_abandoned(path)
 
     @property
     def is_history(self) -> bool:

@@ -18,7 +18,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person im
     Person,
     Stage,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import new_keys, packing, summary
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
+    issuer_warnings,
+    new_keys,
+    packing,
+    summary,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.histories import Histories
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.new_keys import WaitingCsrs
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
@@ -81,6 +86,9 @@ def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
         if has_new_keys and not delivery.has_file:
             for entry in sorted(refusals.keys() & delivery.entries):
                 run.record_problem(person.id, refusals[entry])
+            for entry in delivery.entries:
+                issuer = run.settings.entries[entry].options.get("issuer", run.settings.issuer)
+                run.warnings += issuer_warnings.predict(issuer)
         if has_new_keys or delivery.stage is Stage.WRITTEN:
             run.changed = True
             run.record_event(summary.describe_delivery(delivery), [person.id])

@@ -105,7 +105,7 @@ def _has_unrecoverable_key(delivery: Delivery, observed: Observed) -> bool:
     if delivery.is_history or delivery.stage is Stage.TAKEN or list_signing_refusals(delivery, observed):
         return False
     work = observed.get_work(delivery)
-    key_ids = [key.key_id for key in delivery.keys] + list(work["keys"].values() if work else ())
+    key_ids = [key.key_id for key in delivery.keys] + list(_select_kept_keys(delivery, observed).values())
     defects = {observed.facts.defects.get(key_id) for key_id in key_ids} - {None}
     is_unreleased = delivery.is_in_progress and work is not None and not work["is_released"]
     return ArchiveDefect.SIGNS in defects or (bool(defects) and is_unreleased)
@@ -116,12 +116,18 @@ def list_signing_refusals(delivery: Delivery, observed: Observed) -> list[str]:
 
     The delivery waits until the operator removes them. Otherwise each run would order another such certificate.
     """
-    work = observed.get_work(delivery)
     notes = []
-    for location, key_id in work["keys"].items() if work else ():
+    for location, key_id in _select_kept_keys(delivery, observed).items():
         if observed.facts.defects.get(key_id) is ArchiveDefect.SIGNS and location in observed.station["refusals"]:
             notes.append(observed.station["refusals"][location])
     return notes
+
+
+def _select_kept_keys(delivery: Delivery, observed: Observed) -> dict[str, str]:
+    """Return, by location, the IDs of the keys in a delivery's working directory that it has not abandoned."""
+    work = observed.get_work(delivery)
+    keys = work["keys"] if work else {}
+    return {location: key_id for location, key_id in keys.items() if not delivery.has_abandoned(location)}
 
 
 def withdraw_stranded(person: Person, observed: Observed) -> Person:
@@ -135,7 +141,7 @@ def withdraw_stranded(person: Person, observed: Observed) -> Person:
 
 
 def withdraw_outdated(person: Person, wanted: Wanted, observed: Observed) -> Person:
-    """Withdraw the files for former names that have not been taken, and a started delivery for former entries.
+    """Withdraw the deliveries for former names that have not been taken.
 
     A history is started again if it would go to an address that is no longer the person's.
     """
@@ -152,15 +158,52 @@ def withdraw_outdated(person: Person, wanted: Wanted, observed: Observed) -> Per
 def _is_outdated(person: Person, delivery: Delivery, wanted: Wanted) -> bool:
     if delivery.is_history:
         return set(delivery.addresses[:1]).isdisjoint(person.addresses)
-    if _has_former_names(person, delivery, delivery.entries, wanted):
-        return True
-    return not delivery.has_file and delivery.spec != _compute_spec(delivery, delivery.entries, wanted)
+    return _has_former_names(person, delivery, delivery.entries, wanted)
 
 
 def _has_former_names(person: Person, delivery: Delivery, entries: Iterable[str], wanted: Wanted) -> bool:
     """Return whether a delivery's certificates for these entries no longer describe the person."""
     has_login = not wanted.login_entries.isdisjoint(entries)
     return not has_same_names(delivery, person) or (has_login and not has_same_upn(delivery, person))
+
+
+def apply_changed_entries(person: Person, wanted: Wanted, observed: Observed) -> Person:
+    """Have a started delivery abandon the keys of changed and removed entries. It ends if it can keep no key."""
+    for delivery in person.deliveries:
+        if delivery.is_withdrawn or delivery.has_file or delivery.is_history:
+            continue
+        fingerprints = delivery.fingerprints or _infer_fingerprints(delivery, wanted)
+        kept = {entry for entry, known in zip(delivery.entries, fingerprints) if wanted.entries.get(entry) == known}
+        changed = [entry for entry in delivery.entries if entry not in kept]
+        if kept and observed.is_own(delivery):
+            remaining = [entry for entry in delivery.entries if entry in wanted.entries]
+            corrected = _abandon_keys(delivery, changed, observed)
+            person = person.with_delivery(_set_entries(corrected, remaining, wanted))
+        elif changed:
+            person = withdraw(person, [delivery])
+    return person
+
+
+def _infer_fingerprints(delivery: Delivery, wanted: Wanted) -> tuple[str, ...]:
+    """Return the fingerprints in a delivery's ``spec``; none if more than one entry's algorithm has changed since."""
+    current = {entry: wanted.entries.get(entry, "") for entry in delivery.entries}
+    candidates = [current]
+    for entry in delivery.entries:
+        candidates += [{**current, entry: variant} for variant in wanted.variants.get(entry, ())]
+    for candidate in candidates:
+        content = canonical.dumps([delivery.name, sorted(delivery.addresses), list(candidate.values())])
+        if canonical.hash_bytes(content) == delivery.spec:
+            return tuple(candidate.values())
+    return ()
+
+
+def _abandon_keys(delivery: Delivery, entries: Sequence[str], observed: Observed) -> Delivery:
+    """Return a delivery without the keys of these entries, and without their requests at the CA."""
+    if not entries:
+        return delivery
+    delivery = replace(delivery, abandoned=(*delivery.abandoned, *map(delivery.name_key, entries)))
+    kept_ids = _select_kept_keys(delivery, observed).values()
+    return replace(delivery, held=tuple(request for request in delivery.held if request.key_id in kept_ids))
 
 
 def discard_unused_keys(person: Person, observed: Observed) -> Person:
@@ -170,11 +213,12 @@ def discard_unused_keys(person: Person, observed: Observed) -> Person:
     """
     unused: set[str] = set()
     for delivery in person.deliveries:
-        if delivery.is_in_progress or delivery.is_history:
+        if delivery.is_history:
             continue
         work = observed.get_work(delivery)
         claims = [*observed.list_expected(delivery).items(), *(work["keys"].items() if work else ())]
-        found = {key_id for location, key_id in claims if observed.is_generated_at(location, key_id)}
+        unneeded = [(location, key_id) for location, key_id in claims if not delivery.needs(location)]
+        found = {key_id for location, key_id in unneeded if observed.is_generated_at(location, key_id)}
         unused |= found - {key.key_id for key in delivery.keys}
 
     new_ids = sorted(unused - set(person.unused_key_ids))
@@ -214,7 +258,7 @@ def start_if_needed(person: Person, wanted: Wanted, observed: Observed) -> Perso
     if wanted.login_entries.isdisjoint(delivery.entries):
         delivery = replace(delivery, upn=person.upn)
     entries = tuple(dict.fromkeys([*delivery.entries, *needed, *causes]))
-    return person.with_delivery(replace(delivery, entries=entries, spec=_compute_spec(delivery, entries, wanted)))
+    return person.with_delivery(_set_entries(delivery, entries, wanted))
 
 
 def _list_owed_to_added_device(person: Person, wanted: Wanted) -> list[str]:
@@ -285,9 +329,9 @@ def _explain_missing_key(person: Person) -> Cause:
     return Cause.RETURNED
 
 
-def _compute_spec(delivery: Delivery, entries: Iterable[str], wanted: Wanted) -> str:
-    fingerprints = [wanted.entries.get(entry, "") for entry in entries]
-    return canonical.hash_bytes(canonical.dumps([delivery.name, sorted(delivery.addresses), fingerprints]))
+def _set_entries(delivery: Delivery, entries: Sequence[str], wanted: Wanted) -> Delivery:
+    fingerprints = tuple(wanted.entries[entry] for entry in entries)
+    return replace(delivery, entries=tuple(entries), fingerprints=fingerprints, spec="")
 
 
 def _build(person: Person, cause: Cause, observed: Observed) -> Delivery:

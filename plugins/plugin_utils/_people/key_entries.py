@@ -56,6 +56,7 @@ class KeyEntry:
         name: It identifies the entry in the vault and in file names, whatever its position and algorithm are.
         extended_key_usage: Dotted OIDs.
         fingerprint: A digest of the options that shape the key and its CSR.
+        variants: The fingerprints that it would have with each algorithm.
         position: The entry's index in the variable.
         options: The options of its items that are the same for all people. An issuer may have secrets.
     """
@@ -66,15 +67,19 @@ class KeyEntry:
     fingerprint: str
     position: int
     options: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+    variants: tuple[str, ...] = field(default=(), repr=False)
 
     @property
     def is_for_login(self) -> bool:
         """Whether its certificates have the person's UPN. Those of an archived key never do."""
         return self.usage in SIGNING and not _LOGIN_OIDS.isdisjoint(self.extended_key_usage)
 
-    def build_item(self, row: Row, directory: str) -> dict[str, Any]:
-        """Return the item of ``keyops_keys`` for a person's key in a working directory."""
-        item = _build_item(self.options, row, f"{directory}/{self.name}")
+    def build_item(self, row: Row, directory: str, file_name: str = "") -> dict[str, Any]:
+        """Return the item of ``keyops_keys`` for a person's key in a working directory.
+
+        Its files are named after the entry, unless ``file_name`` is given.
+        """
+        item = _build_item(self.options, row, f"{directory}/{file_name or self.name}")
         if row.upn and self.is_for_login:
             item["request"]["subject_alt_name"].append(f"UPN:{row.upn}")
         return item
@@ -221,9 +226,12 @@ def _build_entry(options: Mapping[str, Any], items: ItemsByModule, position: int
         if usages.EXTENDED_KEY_USAGES[name] in oids:
             raise OptionError(f"a key for {name} is a server's, not a person's; declare it in keyops_keys")
 
-    shape = [usage, key["algorithm"], sorted(oids), request["extensions"], request["subject"]]
-    fingerprint = canonical.hash_bytes(json.dumps(shape, sort_keys=True, default=str).encode())
-    return KeyEntry(_choose_name(usage, oids, "purpose" in options), usage, oids, fingerprint, position, options)
+    fingerprints = {}
+    for algorithm in _algorithms.ALGORITHMS:
+        shape = [usage, algorithm, sorted(oids), request["extensions"], request["subject"]]
+        fingerprints[algorithm] = canonical.hash_bytes(json.dumps(shape, sort_keys=True, default=str).encode())
+    name = _choose_name(usage, oids, "purpose" in options)
+    return KeyEntry(name, usage, oids, fingerprints[key["algorithm"]], position, options, tuple(fingerprints.values()))
 
 
 def _choose_name(usage: str, oids: Sequence[str], has_purpose: bool) -> str:

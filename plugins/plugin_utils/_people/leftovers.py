@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Delete what withdrawn and finished deliveries have left on the station."""
+"""Delete what withdrawn and finished deliveries have left on the station, and the keys that others abandon."""
 
 from __future__ import annotations
 
@@ -28,12 +28,13 @@ _MAX_NAMED_DIRECTORIES = 3
 def remove(run: PeopleRun) -> None:
     """Delete withdrawn files and pages, undelivered keys, and the working directories that are no longer needed."""
     _warn_of_unwanted_requests(run)
+    _warn_of_abandoned_requests(run)
     ended = [(person, delivery) for person, delivery in run.list_deliveries() if not delivery.is_in_progress]
     _withdraw_files(
         run, [(person, delivery) for person, delivery in ended if delivery.is_withdrawn and delivery.waiting]
     )
-    _remove_keys(run, ended)
-    _forget_missing_keys(run, [delivery for _person, delivery in ended])
+    _remove_keys(run)
+    _forget_missing_keys(run)
 
     # Until its file is taken, a working directory shows that the station has not been rebuilt.
     owners = {}
@@ -59,6 +60,20 @@ def _warn_of_unwanted_requests(run: PeopleRun) -> None:
                     run.warnings.append(f"{prefix}{planned.after.id}: the delivery is withdrawn. {step}")
 
 
+def _warn_of_abandoned_requests(run: PeopleRun) -> None:
+    """Name the requests that CAs hold for the keys of changed entries, which this run deletes."""
+    prefix = "(check mode) " if run.host.check_mode else ""
+    for person, delivery in run.list_deliveries():
+        work = run.observed.get_work(delivery)
+        if not (work and delivery.is_in_progress):
+            continue
+        key_ids = {key_id for location, key_id in work["keys"].items() if delivery.has_abandoned(location)}
+        if key_ids:
+            requests = unwanted_requests.find_of_keys(run.host.vault, [delivery.station], key_ids)
+            for step in unwanted_requests.list_steps(requests):
+                run.warnings.append(f"{prefix}{person.id}: an entry of keyops_people_keys has changed. {step}")
+
+
 def _withdraw_files(run: PeopleRun, withdrawn: Sequence[tuple[Person, Delivery]]) -> None:
     paths = [path for _person, delivery in withdrawn for path in delivery.waiting]
     errors = run.change_station(protocol.ChangeRequest(withdraw=paths))
@@ -73,10 +88,10 @@ def _withdraw_files(run: PeopleRun, withdrawn: Sequence[tuple[Person, Delivery]]
     run.save(updated.values())
 
 
-def _remove_keys(run: PeopleRun, ended: Sequence[tuple[Person, Delivery]]) -> None:
+def _remove_keys(run: PeopleRun) -> None:
     removals = {}
     owners = {}
-    for person, delivery in ended:
+    for person, delivery in run.list_deliveries():
         work = run.observed.get_work(delivery)
         if work:
             removals.update(people_evidence.collect_leftovers(delivery, work, run.observed.origins))
@@ -91,13 +106,14 @@ def _remove_keys(run: PeopleRun, ended: Sequence[tuple[Person, Delivery]]) -> No
         run.record_problem(owners[location], error)
 
 
-def _forget_missing_keys(run: PeopleRun, ended: Sequence[Delivery]) -> None:
-    """Remove the vault's expectation of keys that are gone from these working directories. Their archives remain."""
+def _forget_missing_keys(run: PeopleRun) -> None:
+    """Remove the vault's expectation of unneeded keys that are gone from the station. Their archives remain."""
     missing = []
-    for delivery in ended:
+    for _person, delivery in run.list_deliveries():
         work = run.observed.get_work(delivery)
         present = work["keys"] if work else {}
-        missing += [location for location in run.observed.list_expected(delivery) if location not in present]
+        unneeded = [location for location in run.observed.list_expected(delivery) if not delivery.needs(location)]
+        missing += [location for location in unneeded if location not in present]
     if not missing or run.host.check_mode:
         return
     host = run.host

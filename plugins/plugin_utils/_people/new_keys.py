@@ -41,7 +41,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import archived_keys, certified_addresses
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
+    archived_keys,
+    certified_addresses,
+    issuer_warnings,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.packing import Parcel
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
@@ -85,7 +89,7 @@ def build_job(run: PeopleRun, person: Person, delivery: Delivery) -> Job:
     )
     items = {}
     for entry in delivery.entries:
-        item = run.settings.entries[entry].build_item(row, run.locate_work(delivery))
+        item = run.settings.entries[entry].build_item(row, run.locate_work(delivery), delivery.name_key(entry))
         items[entry] = {**item, "lost": "replace"}  # nobody has had such a key yet
     return Job(person, delivery, items)
 
@@ -247,6 +251,8 @@ def _build_parcel(
             run.record_problem(job.person.id, {"class": IssuerRefused.__name__, "message": message})
             return None
 
+        issuer = item.get("issuer", run.settings.issuer)
+        run.warnings += issuer_warnings.inspect(issuer, installed[item["key"]])
         usage = run.settings.entries[entry].usage
         delivered.append(archived_keys.describe_key(certificate, entry, usage))
         packed.append(

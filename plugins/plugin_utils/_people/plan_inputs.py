@@ -35,6 +35,7 @@ class Wanted:
         can_deliver: False if something is missing that only deliveries need. Only departures and orders then apply.
         login_entries: The names of the entries whose certificates have the person's UPN.
         signing_entries: The names of the entries whose keys have no archive.
+        variants: By name, the fingerprints that each entry would have with each algorithm.
     """
 
     staff: StaffList
@@ -48,6 +49,7 @@ class Wanted:
     can_deliver: bool = True
     login_entries: frozenset[str] = frozenset()
     signing_entries: frozenset[str] = frozenset()
+    variants: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

@@ -196,6 +196,7 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
     person = delivery_plans.withdraw_invalid(person, observed)
     if is_served and wanted.can_deliver:
         person = delivery_plans.withdraw_outdated(person, wanted, observed)
+        person = delivery_plans.apply_changed_entries(person, wanted, observed)
     person = delivery_plans.discard_unused_keys(person, observed)
 
     if is_served and wanted.can_deliver:  # 5

@@ -33,7 +33,7 @@ def collect_delivered(delivery: Delivery, work: Work) -> dict[str, DerivedRemova
 def collect_leftovers(
     delivery: Delivery, work: Work, origins: Mapping[str, Collection[tuple[str, str]]]
 ) -> dict[str, DerivedRemoval]:
-    """Return, by location, the removal of each key file of a delivery that is no longer in progress.
+    """Return, by location, the removal of each key file that a delivery no longer needs.
 
     No file with such a key was released, because key files are removed first. A recovered key was in use, so only its
     archive can justify its removal. The same applies to a key that was put there from elsewhere.
@@ -43,9 +43,11 @@ def collect_leftovers(
     """
     removals = {}
     for location, key_id in work["keys"].items():
+        if delivery.needs(location):
+            continue
         evidence: tuple[RemovalEvidence, ...] = ()
         is_from_elsewhere = any(proven_at != location for _host, proven_at in origins.get(key_id, ()))
-        if not (delivery.is_history or delivery.is_in_progress or is_from_elsewhere):
+        if not (delivery.is_history or is_from_elsewhere):
             evidence = (UndeliveredKey(key_id, delivery.token),)
         if key_id:
             removals[location] = DerivedRemoval(key_id, evidence)

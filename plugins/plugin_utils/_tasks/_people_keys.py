@@ -199,6 +199,7 @@ def _prepare(task: _Task) -> PeopleRun:
         confirmed,
         can_deliver=not obstacles.errors,
         signing_entries=frozenset(name for name, entry in settings.entries.items() if entry.usage in SIGNING),
+        variants={name: entry.variants for name, entry in settings.entries.items()},
         login_entries=frozenset(name for name, entry in settings.entries.items() if entry.is_for_login),
     )
     expected = location_notes.find_expected(task.vault, task.host) if inspected else {}

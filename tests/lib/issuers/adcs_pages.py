@@ -74,12 +74,13 @@ def build_denied(language: str, number: int, reason: str) -> str:
     return _frame(words["denied"], body)
 
 
-def build_error(language: str, disposition: int, message: str) -> str:
+def build_error(language: str, disposition: int, message: str, status: str = "") -> str:
     words = _WORDS[language]
     body = (
         f"<DL><DD><DL>\r\n\t<DT ID=locDispLabel><Font Size=-1><B>{words['disposition']}</B></Font></DT><DD>\r\n"
         f"\t\t{disposition:X} <LocID ID=locDispSpacer>-</LocID> <LocID ID=locDispUnknown>(?)</LocID>\r\n\t</DD>\r\n"
         f"\t<DT ID=locDispMsgLabel><Font Size=-1><B>{words['message']}</B></Font></DT><DD>\r\n"
-        f"\t\t{html.escape(message, quote=False)}\r\n\t</DD>\r\n</DL></DD></DL>"
+        f"\t\t{html.escape(message, quote=False)}\r\n\t</DD>\r\n"
+        f"\t<DT ID=locLastStatLabel></DT><DD>{status}</DD>\r\n</DL></DD></DL>"
     )
     return _frame(words["error"], body)

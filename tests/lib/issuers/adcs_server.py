@@ -57,6 +57,12 @@ class Request:
     attributes: str
     certificate: str = ""
     denial: str = ""
+    status: str = ""
+    is_revoked: bool = False
+
+    @property
+    def key_size(self) -> int:
+        return getattr(x509.load_pem_x509_csr(self.csr.encode()).public_key(), "key_size", 0)
 
     @property
     def subject(self) -> str:
@@ -83,6 +89,7 @@ class AdcsServer(ThreadingHTTPServer):
         faults: By the name of a page, what to send instead. The CA still processes the request.
         keeps_logins: Whether a login lasts for its connection, instead of one HTTP request.
         days: The validity of new certificates.
+        minimum_key_size: The templates deny a key with fewer bits.
     """
 
     def __init__(self, folder: Path, language: str) -> None:
@@ -95,6 +102,7 @@ class AdcsServer(ThreadingHTTPServer):
         self.faults: dict[str, Reply] = {}
         self.keeps_logins = True
         self.days = 90
+        self.minimum_key_size = 0
         self.url = f"https://localhost:{self.server_port}/certsrv"
         self.lock = threading.RLock()
 
@@ -149,6 +157,10 @@ class AdcsServer(ThreadingHTTPServer):
         request = Request(len(self.requests) + 1, csr, attributes)
         self.requests.append(request)
         template = attributes.splitlines()[0].removeprefix("CertificateTemplate:")
+        if self.minimum_key_size and request.key_size < self.minimum_key_size:
+            self.deny(request.number, "Denied by Policy Module")
+            request.status = "0x80094811 (-2146875375 CERTSRV_E_KEY_LENGTH)"
+            return adcs_pages.build_denied(self.language, request.number, request.denial)
         if template == NEEDS_APPROVAL:
             return adcs_pages.build_pending(self.language, request.number)
         if template == ISSUES_AT_ONCE:
@@ -165,7 +177,9 @@ class AdcsServer(ThreadingHTTPServer):
             return Reply(adcs_pages.build_error(self.language, 1, "CERTSRV_E_NO_REQUEST"))
         request = self.requests[number - 1]
         if request.denial:
-            return Reply(adcs_pages.build_error(self.language, 2, request.denial))
+            return Reply(adcs_pages.build_error(self.language, 2, request.denial, request.status))
+        if request.is_revoked:
+            return Reply(adcs_pages.build_error(self.language, 6, "Revoked"))
         if not request.certificate:
             return Reply(adcs_pages.build_error(self.language, 5, "Taken Under Submission"))
         return _encode_chain(page, request.certificate + self._cas[-1].certificate.read_text())

@@ -80,6 +80,7 @@ class Staff:
     Attributes:
         employees: By ID, everyone who was ever on the list.
         purposes: Those of the entries of ``keyops_people_keys``.
+        algorithms: By purpose, the algorithm of each entry.
         is_spreadsheet: Whether the list is a CSV file, and not a variable.
         has_plaintext_pages: Whether the pages are not encrypted to the help desk.
         has_private_ca: Whether the mesh's intermediate certifies the people, and not the fleet's CA.
@@ -92,6 +93,7 @@ class Staff:
         self.station = Host(STATION, directory / STATION)
         self.employees: dict[str, Employee] = {}
         self.purposes = [ENCRYPTION, SIGNING]
+        self.algorithms = dict.fromkeys(self.purposes, "ec-p256")
         self.is_spreadsheet = False
         self.has_plaintext_pages = False
         self.has_private_ca = False
@@ -152,7 +154,9 @@ class Staff:
         rows = [_build_row(employee) for employee in self.list_rows()]
         variables: dict = {
             "keyops_people": self._save(rows) if self.is_spreadsheet else rows,
-            "keyops_people_keys": [{"purpose": purpose, "algorithm": "ec-p256"} for purpose in self.purposes],
+            "keyops_people_keys": [
+                {"purpose": purpose, "algorithm": self.algorithms[purpose]} for purpose in self.purposes
+            ],
         }
         if self.is_spreadsheet:
             variables["keyops_people_columns"] = dict(_EXPORT_HEADERS)

@@ -152,3 +152,39 @@ def test_the_requests_of_a_compromised_station_are_to_be_denied(world, adcs):
     assert outcome.succeeded, outcome.message
     assert "(request 3 and 4)" in outcome.screen
     assert "TO DENY at CA" not in _play(world, "status").screen
+
+
+@pytest.mark.parametrize(("purpose", "number"), [("smime_encryption", 1), ("smime_signing", 2)])
+def test_corrected_entry_keeps_the_other_request(world, adcs, purpose, number):
+    staff = world.add_staff()
+    staff.hire()
+    _play(world, "people")
+    staff.algorithms[purpose] = "ec-p384"
+
+    assert _play(world, "people", check_mode=True).changed
+    assert _list_unwanted(_play(world, "people")) == [number]
+    for wanted in {1, 2, 3} - {number}:
+        adcs.approve(wanted)
+    outcome = _play(world, "people")
+
+    assert outcome.succeeded, outcome.message
+    assert [request.key_size for request in adcs.requests] == [256, 256, 384]
+    assert len(staff.list_waiting("files")) == 1
+    assert not list(staff.work_directory.glob("*/*.key"))
+    assert outcome.screen.count("neither a CRL") == 1
+    again = _play(world, "people")
+    assert not again.changed and "neither a CRL" not in again.screen
+
+
+def test_rotate_replaces_a_key_that_was_denied_for_its_size(world, adcs):
+    world.variables["keyops_issuer"] = {"adcs": adcs.build_settings()}
+    adcs.minimum_key_size = 384
+    host = world.add_host("www")
+    assert "playbook rotate" in _play(world, "provision").message
+    host.items["www"]["algorithm"] = "ec-p384"
+
+    outcome = _play(world, "rotate")
+
+    assert outcome.succeeded, outcome.message
+    assert [bool(request.certificate) for request in adcs.requests] == [False, True]
+    assert _play(world, "provision").succeeded

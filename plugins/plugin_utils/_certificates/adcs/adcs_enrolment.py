@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Sequence
+from dataclasses import replace
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -32,8 +33,18 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adc
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import Order
 
-#: CERTSRV_E_UNSUPPORTED_CERT_TYPE, which is the same in every language.
-_UNSUPPORTED_TEMPLATE = "0x80094800"
+#: By status code, which is the same in every language, what a denial means.
+_EXPLANATIONS = {
+    # CERTSRV_E_TEMPLATE_DENIED
+    "0x80094012": "the account may not use this template, so give it the permission Enroll",
+    # CERTSRV_E_UNSUPPORTED_CERT_TYPE
+    "0x80094800": "it does not offer this template, so correct issuer.adcs.template",
+    # CERTSRV_E_KEY_LENGTH
+    "0x80094811": (
+        "the key is below the template's minimum size, so set an algorithm that it accepts, such as rsa-3072, and "
+        "replace a host's key with the playbook rotate"
+    ),
+}
 
 
 def enrol(settings: AdcsSettings, orders: Sequence[Order]) -> TaskResult:
@@ -83,12 +94,25 @@ class _Enrolment:
             self._outage = error
             message = f"{self._source}: {error}. The CA may have received the CSR; if it holds it for approval, deny it"
             return IssuedRow(issued=None, error=message)
+        if disposition.state is State.DENIED and disposition.number:
+            disposition = self._fetch_status(disposition)
         if disposition.state is not State.ISSUED:
             return self._build_unissued_row(disposition, disposition.number)
         try:
             return self._collect(disposition.number)
         except KeyopsError as error:
             return self._postpone_download(disposition.number, error)
+
+    def _fetch_status(self, denial: Disposition) -> Disposition:
+        """Return a denial with its status code, which only the request's own page has. It is final even without."""
+        try:
+            details = self._client.fetch_certificate(denial.number)
+        except KeyopsError as error:
+            self._note_outage(error)
+            return replace(denial, reason=f"{denial.reason}; its status code could not be fetched: {error}")
+        if isinstance(details, Disposition) and details.state is State.DENIED and details.status:
+            return replace(denial, reason=f"{denial.reason}; {details.status}", status=details.status)
+        return denial
 
     def _collect(self, number: str) -> IssuedRow:
         if not certsrv_pages.REQUEST_NUMBER.fullmatch(number):
@@ -102,13 +126,17 @@ class _Enrolment:
             return self._postpone_download(number, error)
 
     def _build_unissued_row(self, disposition: Disposition, number: str) -> IssuedRow:
-        """Return the row for a pending or denied request. Raise IssuerRefused for any other."""
+        """Return the row for a pending, denied or revoked request. Raise IssuerRefused for any other."""
         if disposition.state is State.PENDING:
             return IssuedRow(issued=None, pending=number)
         if disposition.state is State.DENIED:
             reason = f"{disposition.reason} ({self._source})"
-            if _UNSUPPORTED_TEMPLATE in disposition.reason:  # first, because a long reason is cut
-                reason = f"it does not offer this template, so correct issuer.adcs.template. {reason}"
+            for code, explanation in _EXPLANATIONS.items():
+                if code in disposition.status or code in disposition.reason:
+                    reason = f"{explanation}. {reason}"  # first, because a long reason is cut
+            return IssuedRow(issued=None, is_denied=True, error=reason)
+        if disposition.state is State.REVOKED:
+            reason = f"it has issued the certificate, and then revoked it. {disposition.reason} ({self._source})"
             return IssuedRow(issued=None, is_denied=True, error=reason)
         request = f"request {number}" if number else "the request"
         raise IssuerRefused(f"{request} has failed: {disposition.reason}. Ask the CA's administrator")

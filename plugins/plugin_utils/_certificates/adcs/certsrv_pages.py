@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names im
 REQUEST_NUMBER = re.compile(r"[0-9]{1,10}")
 
 _CERTIFICATE_LINK = re.compile(rf"certnew\.cer\?ReqID=({REQUEST_NUMBER.pattern})(&.*)?")
+_FIRST_NUMBER = re.compile(rf"[^0-9]*\b({REQUEST_NUMBER.pattern})\b", re.ASCII)
 _RENEWALS = re.compile(r"\bnRenewals\s*=\s*([0-9]{1,2})\b")
 _BLOCKS = ("p", "dt", "dd", "dl", "div", "table", "script", "body")
 _MAX_REASON_LENGTH = 400
@@ -31,21 +32,23 @@ class State(enum.Enum):
     ISSUED = enum.auto()
     PENDING = enum.auto()
     DENIED = enum.auto()
+    REVOKED = enum.auto()
     #: An error, or a page that is not understood.
     FAILED = enum.auto()
 
 
-#: By the values CR_DISP_DENIED and CR_DISP_UNDER_SUBMISSION of ICertRequest.
-_STATES_BY_DISPOSITION = {"2": State.DENIED, "5": State.PENDING}
+#: By the values CR_DISP_DENIED, CR_DISP_UNDER_SUBMISSION and CR_DISP_REVOKED of ICertRequest.
+_STATES_BY_DISPOSITION = {"2": State.DENIED, "5": State.PENDING, "6": State.REVOKED}
 
 
 @dataclass(frozen=True)
 class Disposition:
-    """The state of a request, with its number and the CA's reason if the page has them."""
+    """The state of a request, with its number and the CA's reason and status code if the page has them."""
 
     state: State
     number: str = ""
     reason: str = ""
+    status: str = ""
 
 
 class _Page(HTMLParser):
@@ -107,7 +110,9 @@ def read_submission(text: str) -> Disposition:
     """Read the reply of certfnsh.asp to a new request."""
     page = _Page(text)
     if "locDenied" in page.texts:  # first, because the reason may quote the request, and so contain anything
-        return Disposition(State.DENIED, reason=page.quote("locInfoReqIDandReason"))
+        reason = page.quote("locInfoReqIDandReason")
+        number = _FIRST_NUMBER.match(page.get_text("locInfoReqIDandReason"))
+        return Disposition(State.DENIED, number[1] if number else "", reason)
 
     numbers = re.findall("[0-9]+", page.get_text("locInfoReqID"))
     if len(numbers) == 1 and REQUEST_NUMBER.fullmatch(numbers[0]):
@@ -124,7 +129,8 @@ def read_error_page(text: str) -> Disposition:
     """Read the page that certnew.cer returns instead of a certificate."""
     page = _Page(text)
     code = page.get_text("locDispLabel").partition(" ")[0]
-    return Disposition(_STATES_BY_DISPOSITION.get(code, State.FAILED), reason=_quote_error(page))
+    state = _STATES_BY_DISPOSITION.get(code, State.FAILED)
+    return Disposition(state, reason=_quote_error(page), status=page.quote("locLastStatLabel"))
 
 
 def read_renewal_count(text: str) -> int | None:

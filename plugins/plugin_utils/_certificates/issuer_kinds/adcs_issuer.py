@@ -27,6 +27,8 @@ class AdcsIssuer(Issuer):
     """The controller logs in to AD CS with `username` and `password`, or else with its Kerberos ticket."""
 
     kind = "adcs"
+    revocation_source_remedy = "Include a CRL distribution point in issued certificates, on the CA's tab Extensions"
+    lifetime_remedy = "Raise the template's validity period, and renew the CA if it expires sooner"
     options: ClassVar[ArgumentSpec] = adcs_settings.OPTIONS
 
     def validate(self, key: str) -> None:

@@ -60,6 +60,8 @@ class AuthorityIssuer(Issuer):
 
     kind = "authority"
     copies_ca_limits = True
+    revocation_source_remedy = "Set issuer.authority.crl_url, and publish the CRL there"
+    lifetime_remedy = "Set issuer.authority.days to 365 or more, and renew the CA if it expires sooner"
     options: ClassVar[ArgumentSpec] = {**_SIGNING_OPTIONS, "host": {"type": "str"}}
     has_own_records = True
     relies_on_challenge = True
@@ -68,6 +70,9 @@ class AuthorityIssuer(Issuer):
     def _is_at_hand(self) -> bool:
         """Whether the controller can expect to read the CA's files."""
         return "host" not in self.settings and not absent_cas.is_declared_offline(self.settings)
+
+    def omits_revocation_source(self) -> bool:
+        return not (self.settings.get("crl_url") or self.settings.get("ocsp_url"))
 
     def identify(self) -> str:
         if "host" in self.settings:

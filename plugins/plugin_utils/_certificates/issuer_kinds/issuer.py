@@ -159,6 +159,10 @@ class Issuer(ABC):
     relies_on_challenge: ClassVar[bool] = False
     #: Whether only the vault's notes show which certificates are this issuer's. See ``select_noted``.
     relies_on_notes: ClassVar[bool] = False
+    #: How the operator gets certificates that name a CRL or an OCSP responder.
+    revocation_source_remedy: ClassVar[str] = "Have the CA add one to its certificate profile"
+    #: How the operator gets certificates that last a year.
+    lifetime_remedy: ClassVar[str] = "Ask the CA for a certificate profile that lasts a year or more"
 
     def __init__(self, settings: Any) -> None:
         self.settings = settings
@@ -267,6 +271,10 @@ class Issuer(ABC):
     def get_days(self) -> object:
         """Return the unvalidated validity period of new certificates, or None if the CA chooses it."""
         return self.settings.get("days")
+
+    def omits_revocation_source(self) -> bool:
+        """Return whether the settings show that new certificates name neither a CRL nor an OCSP responder."""
+        return False
 
     def list_own_keys(self) -> list[str]:
         """Return the issuer's own keys that a play may generate, and that cannot be checked before it has."""

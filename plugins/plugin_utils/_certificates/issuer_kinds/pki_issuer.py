@@ -34,6 +34,10 @@ class PkiIssuer(Issuer):
     """The server is the one in the setting ``vault``, or else the one in the task's own option ``vault``."""
 
     kind = "pki"
+    revocation_source_remedy = "Set ocsp_servers and crl_distribution_points in the engine's config/urls"
+    lifetime_remedy = (
+        "Set the role's ttl, or issuer.pki.days, to a year or more; its max_ttl and the mount must allow that"
+    )
     options: ClassVar[ArgumentSpec] = {name: spec for name, spec in _options.PKI_ENGINE.items() if name != "requests"}
 
     def identify(self) -> str:

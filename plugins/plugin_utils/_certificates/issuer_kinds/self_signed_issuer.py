@@ -47,10 +47,15 @@ class SelfSignedIssuer(Issuer):
 
     kind = SELF_SIGNED
     copies_ca_limits = True
+    revocation_source_remedy = "Use a CA, such as the issuer authority with crl_url"
+    lifetime_remedy = "Set issuer.self_signed.days to 365 or more"
     options: ClassVar[ArgumentSpec] = {"days": {"type": "int"}}
 
     def __init__(self, settings: object) -> None:
         super().__init__({} if settings is None else settings)
+
+    def omits_revocation_source(self) -> bool:
+        return True
 
     def identify(self) -> str:
         return self.kind

@@ -249,6 +249,16 @@ def change_purposes(simulation: Simulation, choices: Choices) -> None:
     pass_night(simulation, manner)
 
 
+@step("staff", weight=1)
+def change_entry(simulation: Simulation, choices: Choices) -> None:
+    """Give one entry another algorithm, perhaps while a delivery is unfinished."""
+    staff = get_staff(simulation)
+    purpose = choices.one("purpose", staff.purposes)
+    manner = choose_night(simulation, choices)
+    staff.algorithms[purpose] = "ec-p384" if staff.algorithms[purpose] == "ec-p256" else "ec-p256"
+    pass_night(simulation, manner)
+
+
 @step("staff", weight=1.5)
 def rebuild_station(simulation: Simulation, choices: Choices) -> None:
     """Give the station a new disk, after the help desk has taken what is waiting."""

@@ -188,6 +188,50 @@ def test_new_entry_joins_a_delivery_that_waits_for_its_ca():
     assert is_idle(company.plan())
 
 
+@pytest.mark.parametrize("entries", [{"mail": "fingerprint"}, {"mail": "fingerprint", "sign": "corrected"}])
+def test_changed_or_removed_entry_gives_up_only_its_own_key(entries):
+    company = Company(ANNA)
+    company.run(stage=Stage.STARTED)
+    (work,) = company.work.values()
+    work["keys"] = {"mail.key": "a" * 64, "sign.key": "b" * 64}
+    origins = {key_id: {("station", location)} for location, key_id in work["keys"].items()}
+    company.observed["origins"] = origins
+    company.entries = entries
+
+    plan = company.plan()
+
+    (delivery,) = plan.people["007"].after.deliveries
+    assert delivery.is_in_progress and delivery.entries == tuple(entries)
+    assert list_revocations(plan) == {("b" * 64, CESSATION)}
+    assert list(people_evidence.collect_leftovers(delivery, work, origins)) == ["sign.key"]
+    company.store(plan)
+    assert is_idle(company.plan())
+
+
+def test_undone_correction_does_not_reuse_the_abandoned_key():
+    company = Company(ANNA)
+    names = []
+    for fingerprint in ("first", "second", "first"):
+        company.entries["sign"] = fingerprint
+        (delivery,) = company.run(stage=Stage.STARTED).people["007"].after.deliveries
+        names.append(delivery.name_key("sign"))
+    assert names == ["sign", "sign_2", "sign_3"]
+
+
+@pytest.mark.parametrize(("fingerprint", "abandoned"), [("fingerprint", ()), ("rsa", ("sign",))])
+def test_delivery_from_a_note_of_version_1_continues(fingerprint, abandoned):
+    company = Company(ANNA)
+    anna = company.run(stage=Stage.STARTED).people["007"].after
+    spec = canonical.hash_bytes(canonical.dumps(["Anna", ["anna@example.com"], ["fingerprint"] * 2]))
+    company.people.by_id["007"] = anna.with_delivery(replace(anna.deliveries[0], fingerprints=(), spec=spec))
+    company.entries["sign"] = fingerprint
+    company.wanted["variants"] = {"sign": ("rsa", "fingerprint")}
+
+    (delivery,) = company.plan().people["007"].after.deliveries
+
+    assert delivery.is_in_progress and delivery.abandoned == abandoned
+
+
 def test_vanished_row_is_named_and_changes_nothing(company):
     del company.rows[0]
     plan = company.plan()
@@ -439,7 +483,7 @@ def test_key_file_is_removed_only_with_evidence():
     assert people_evidence.collect_delivered(delivery, work)["sign.key"].evidence
     assert not people_evidence.collect_delivered(delivery, {**work, "digest": ""})["sign.key"].evidence
     assert people_evidence.collect_leftovers(withdrawn, work, {})["sign.key"].evidence
-    assert not people_evidence.collect_leftovers(delivery, work, {})["sign.key"].evidence
+    assert not people_evidence.collect_leftovers(delivery, work, {})
     assert not people_evidence.collect_leftovers(withdrawn, work, {key_id: {("web1", "www.key")}})["sign.key"].evidence
 
 
@@ -575,12 +619,14 @@ def test_note_of_version_1_is_read_with_exactly_its_own_members(company, vault):
     assert person_notes.parse(canonical.dumps(note)) is None
 
     for delivery in note["person"]["deliveries"]:
+        del delivery["fingerprints"], delivery["abandoned"]
         del delivery["written_addresses"], delivery["upn"], delivery["page_key_id"]
     del note["person"]["written_addresses"], note["person"]["upn"]
     del note["person"]["forgotten_key_ids"], note["person"]["trusted_from"]
     del note["person"]["orders"][0]["first_delivery"]
     note["person"]["revocations"][0]["waits"] = True
-    assert person_notes.parse(canonical.dumps(note)) == anna
+    deliveries = tuple(replace(delivery, fingerprints=()) for delivery in anna.deliveries)
+    assert person_notes.parse(canonical.dumps(note)) == replace(anna, deliveries=deliveries)
 
 
 def test_lost_device_also_ends_keys_from_before_the_list(company):

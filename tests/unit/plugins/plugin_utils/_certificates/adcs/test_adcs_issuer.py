@@ -258,3 +258,26 @@ def test_a_missing_library_is_named(monkeypatch, library, login):
 def test_the_identifier_omits_the_login():
     issuer = registry.load({"adcs": {**SETTINGS, "url": "https://LocalHost/CertSrv/"}})
     assert issuer.identify() == "adcs https://localhost/certsrv WebServer"
+
+
+@pytest.mark.parametrize("language", adcs_pages.LANGUAGES)
+def test_denial_of_a_small_key_has_the_status_code_and_a_remedy(adcs, csr, language):
+    adcs.language = language
+    adcs.minimum_key_size = 2048
+    row = issue_one(adcs, csr)
+    assert row["is_denied"] and "CERTSRV_E_KEY_LENGTH" in row["error"] and "rsa-3072" in row["error"]
+
+
+@pytest.mark.parametrize("fault", [HANG_UP, Reply("<P>Maintenance")])
+def test_denial_is_final_without_its_status_code(adcs, csr, fault):
+    adcs.minimum_key_size = 2048
+    adcs.faults["certnew.cer"] = fault
+    row = issue_one(adcs, csr)
+    assert row["is_denied"] and "Denied by Policy Module" in row["error"]
+
+
+def test_revoked_request_is_final(adcs, csr):
+    issue_one(adcs, csr, template=NEEDS_APPROVAL)
+    adcs.requests[0].is_revoked = True
+    row = issue_one(adcs, csr, reference="1")
+    assert row["is_denied"] and "then revoked" in row["error"]
