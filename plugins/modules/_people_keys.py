@@ -35,6 +35,12 @@ options:
     description: The variable C(keyops_people_plaintext_pages).
     type: bool
     default: false
+  page_text:
+    description: The variable C(keyops_people_page_text).
+    type: raw
+  trusted_roots:
+    description: The variable C(keyops_trusted_roots).
+    type: raw
   directory:
     description: The variable C(keyops_people_dir).
     type: path
@@ -175,6 +181,8 @@ ARGUMENT_SPEC = {
     "issuer": _options.DECLARED_KEYS["issuer"],
     "passwords_to": {"type": "str", "no_log": False},
     "plaintext_pages": {"type": "bool", "default": False},
+    "page_text": {"type": "raw"},
+    "trusted_roots": {"type": "raw"},
     "directory": {"type": "path"},
     "ahead": _options.DECLARED_KEYS["ahead"],
     "before": {"type": "str"},

@@ -6,8 +6,8 @@
 cryptography writes only one key per file, so the structure is built here, with its ciphers. As in OpenSSL, NSS and
 Windows, the shrouded key bags are in an unencrypted part, and the certificates in one encrypted part. A key and its
 certificate have the same localKeyID (the first 20 bytes of the key ID) and friendly name; CA certificates have neither.
-The key's other certificates follow, with the same localKeyID. Each has a name of its own, because NSS does not give one
-name to two subjects.
+The key's other certificates follow without a localKeyID, because Apple's importer keeps only the last certificate of
+each. Each has a name of its own, because NSS does not give one name to two subjects.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from __future__ import annotations
 import hashlib
 import secrets
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_mac
@@ -75,10 +75,9 @@ def write(
         if entry.certificate:
             certificate_bags.append(_encode_certificate_bag(entry.certificate, _encode_bag_attributes(entry)))
         for certificate in entry.other_certificates:
-            renamed = replace(
-                entry, friendly_name=f"{entry.friendly_name} {hashlib.sha256(certificate).hexdigest()[:8]}"
-            )
-            certificate_bags.append(_encode_certificate_bag(certificate, _encode_bag_attributes(renamed)))
+            name = f"{entry.friendly_name} {hashlib.sha256(certificate).hexdigest()[:8]}"
+            attribute = (FRIENDLY_NAME, der.write(BMP_STRING, name.encode("utf-16-be")))
+            certificate_bags.append(_encode_certificate_bag(certificate, _encode_set([attribute])))
     for certificate in chain:
         certificate_bags.append(_encode_certificate_bag(certificate, b""))
     for certificate, attributes in others:

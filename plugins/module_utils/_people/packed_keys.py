@@ -28,10 +28,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import load_validated
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people import root_paths
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import RESEND
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Package, PackedKey
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import (
+    Package,
+    PackedKey,
+    name_use,
+)
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     eligibility,
     evidence_gathering,
@@ -49,6 +54,7 @@ class CheckedKey:
         certificates: The key's own, beginning with the installed one.
         chain: The DER certificates of their CAs.
         without_issuer: Its DER certificates whose issuers are not in ``chain``.
+        root: The DER root of its first certificate, if the inventory or the issuer has supplied that.
     """
 
     key: PrivateKey = field(repr=False)
@@ -56,6 +62,20 @@ class CheckedKey:
     certificates: tuple[CertificateFacts, ...]
     chain: tuple[bytes, ...]
     without_issuer: tuple[bytes, ...]
+    root: bytes | None = None
+
+    @property
+    def use(self) -> str:
+        """The word for its usage, on the page and in its friendly name."""
+        return name_use(self.usage)
+
+    @property
+    def is_for_mail(self) -> bool:
+        """Whether mail programs accept its first certificate."""
+        if not self.certificates:
+            return False
+        purposes = self.certificates[0].extended_key_usage
+        return purposes is None or usages.EXTENDED_KEY_USAGES["emailProtection"] in purposes
 
 
 def read(package: Package, directory: str, state_dir: str) -> tuple[list[CheckedKey], list[str]]:
@@ -82,7 +102,24 @@ def read(package: Package, directory: str, state_dir: str) -> tuple[list[Checked
     warnings = [f"not examined for usage evidence: {text}" for text in gathered.not_looked_at]
     for item, key, evidence in zip(items, keys, gathered.evidence):
         checked_keys.append(_check(item, key, evidence, is_history))
+
+    authentic = [pem.read_single_block(text, pem.CERTIFICATE) for text in package["ca_certificates"]]
+    if not is_history:  # a new key's certificate file is the issuer's reply, but a recovered key's is from the vault
+        authentic += [facts.der for evidence in gathered.evidence for facts in evidence.named if facts.is_authority]
+    others = [ca for checked in checked_keys for ca in checked.chain]
+    checked_keys = [_complete_chain(checked, authentic, others) for checked in checked_keys]
     return checked_keys, warnings + _warn_of_missing_certificates(checked_keys)
+
+
+def _complete_chain(key: CheckedKey, authentic: Sequence[bytes], others: Sequence[bytes]) -> CheckedKey:
+    """Return a key with the path of each certificate to its root, or else as far as its CAs are known."""
+    paths = [root_paths.find(certificate.der, authentic, others) for certificate in key.certificates]
+    known = key_certificates.parse_all([*key.chain, *authentic, *others])
+    chain = []
+    for certificate, path in zip(key.certificates, paths):
+        chain += path or [*key.chain, *key_certificates.find_chain(certificate, known)]
+    root = paths[0][-1] if paths and paths[0] else None
+    return replace(key, chain=tuple(dict.fromkeys(chain)), root=root)
 
 
 def _warn_of_missing_certificates(keys: Sequence[CheckedKey]) -> list[str]:

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
+    key_certificates,
     passwords,
     pkcs12_mac,
     pkcs12_summary,
@@ -39,7 +40,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usa
 
 #: The provider that Windows chooses by default for an RSA key cannot sign with SHA-256.
 _WINDOWS_PROVIDER = "Microsoft Software Key Storage Provider"
-_USAGE_WORDS = {"signature": "signing", "authentication": "authentication", "certificate_signing": "CA"}
+_UNKNOWN_ROOT = (
+    "the page has no fingerprint of the root, so the help desk must supply it unless devices already trust that root. "
+    "For later pages, list its certificate in keyops_trusted_roots"
+)
 _MAX_NAME_LENGTH = 64
 
 
@@ -69,9 +73,12 @@ def pack(package: Package, recipient: bytes | None, work: WorkDirectory, state_d
     if profile is None:
         raise OptionError(f"profile: {package['profile']!r} is unknown; give one of {', '.join(PROFILES)}")
     keys, warnings = packed_keys.read(package, work.path, state_dir)
+    without_root = pages.list_without_root(package["page"], keys)
+    if any(not key_certificates.is_self_issued(key.certificates[0].der) for key in without_root):
+        warnings.append(_UNKNOWN_ROOT)
     password = passwords.generate()
     file = _encode_file(keys, package["page"]["name"], password, profile)
-    page = _protect_page(pages.render(package["page"], password), recipient)
+    page = _protect_page(pages.render(package["page"], keys, password), recipient)
 
     stored = work.write_package(file, page)
     summary = pkcs12_summary.read(stored, password)
@@ -89,7 +96,7 @@ def _hash_request(package: Package, recipient: bytes | None) -> str:
     """Return a digest of what a written package must match: its keys, recipient, profile, person and file name."""
     text = package["page"]
     key_ids = sorted(item["key_id"] for item in package["keys"])
-    parts = [key_ids, canonical.hash_bytes(recipient or b""), package["profile"], text["id"], text["file_name"]]
+    parts = [key_ids, canonical.hash_bytes(recipient or b""), package["profile"], text["id"], *text["file_names"]]
     return canonical.hash_bytes(canonical.dumps(parts))
 
 
@@ -112,7 +119,7 @@ def _build_friendly_name(key: CheckedKey, person_name: str) -> str:
     # NSS reads what precedes a colon as a token's name, and a BMPString has only the Basic Multilingual Plane.
     characters = [character for character in pages.to_plain_line(person_name) if character <= "\uffff"]
     name = "".join(characters).replace(":", " ")[:_MAX_NAME_LENGTH].strip()
-    words = [f"{name},", _USAGE_WORDS.get(key.usage, "encryption")]
+    words = [f"{name},", key.use]
     if key.certificates:
         not_before = describe.describe_certificate(key.certificates[0])["not_before"] or ""
         words.append(not_before.partition("T")[0])

@@ -3,53 +3,111 @@
 
 """Write the printable page that gives a person the password of their file.
 
-Text from the list cannot begin a line, so only the page's own line begins with ``Password:``. The page ends with a
-form feed, so that each of several pages is printed on a sheet of its own.
+Text from the list, the firm or a certificate cannot begin a line, so scripts can rely on the lines from ``For:`` to
+``Password:``. The page ends with a form feed, so that each of several pages is printed on a sheet of its own.
 """
 
 from __future__ import annotations
 
+import hashlib
+import textwrap
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people import page_steps
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people.packed_keys import CheckedKey
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import PageText
-
-_NEW_KEYS = "The file has your new private keys and their certificates."
-_OLD_KEYS = "The file has your earlier decryption keys, which open old mail and files."
-_INSTRUCTIONS = """\
-Import the file on each of your devices, and type the password with its hyphens.
-
-Windows and Outlook
-  1. Double-click the file, choose Current User, and follow the wizard.
-  2. For new keys, in classic Outlook: File > Options > Trust Center > Trust
-     Center Settings > Email Security > Settings. Choose the new certificates.
-
-Thunderbird
-  1. Open Account Settings > End-To-End Encryption > Manage S/MIME
-     Certificates > Your Certificates > Import, and choose the file.
-  2. For new keys, select the new certificates in End-To-End Encryption.
-
-macOS
-  Double-click the file, and add it to the keychain "login".
-
-iPhone and iPad
-  1. Open the file, and install it under Settings > Profile Downloaded.
-  2. For new keys, select the new certificates in the advanced settings of
-     your mail account, under S/MIME.
-
-Keep your old keys and certificates, even after they have expired. Mail and
-files that were encrypted to an old key open only with that key.
-
-Anyone with both the file and this page can use your keys. Keep them apart.
-After the last import, delete the file and destroy this page. If you lose a
-device, or if someone else may have seen this page, tell your help desk at once.
-"""
+from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
 
 
-def render(text: PageText, password: str) -> bytes:
+def render(text: PageText, keys: Sequence[CheckedKey], password: str) -> bytes:
     """Return a page in UTF-8."""
-    lines = ["Your keys", "", f"For:      {to_plain_line(text['name'])}", f"ID:       {to_plain_line(text['id'])}"]
-    lines += [f"Address:  {to_plain_line(address)}" for address in text["addresses"]]
-    lines += [f"File:     {to_plain_line(text['file_name'])}", "", f"Password: {password}", ""]
-    lines += [_OLD_KEYS if text["is_history"] else _NEW_KEYS, _INSTRUCTIONS]
-    return "\n".join(lines).encode("utf-8") + b"\f"
+    lines = ["Your keys", "", f"For:      {text['name']}", f"ID:       {text['id']}"]
+    lines += [f"Address:  {address}" for address in text["addresses"]]
+    lines += [f"File:     {name}" for name in text["file_names"]]
+    lines += ["", f"Password: {password}"]
+
+    current = _list_current(text, keys)
+    uses = {"signing" if key.usage in usages.SIGNING else "encryption" for key in current if key.is_for_mail}
+    contents = page_steps.Contents(
+        uses=sorted(uses, reverse=True),
+        is_for_mail=any(key.is_for_mail for key in keys),
+        has_one_key_per_file=len(text["file_names"]) == len(keys),
+    )
+    own_steps = [f"  {line.expandtabs()}".rstrip() for line in text["own_steps"].rstrip().splitlines()]
+    sections = [
+        textwrap.wrap(_introduce(text, contents), page_steps.WIDTH),
+        _format_certificates(current),
+        _format_roots(text, keys),
+        own_steps or page_steps.format_lines(contents),
+    ]
+    for section in filter(None, sections):
+        lines += ["", *section]
+    return "\n".join(map(to_plain_line, lines)).encode("utf-8") + b"\n\f"
+
+
+def list_without_root(text: PageText, keys: Sequence[CheckedKey]) -> list[CheckedKey]:
+    """Return the keys that need a trusted root which the page cannot name. Old mail opens without one."""
+    return [key for key in _list_current(text, keys) if key.root is None]
+
+
+def _list_current(text: PageText, keys: Sequence[CheckedKey]) -> list[CheckedKey]:
+    return [key for key in keys if key.certificates and key.key.facts.key_id in text["current_key_ids"]]
+
+
+def _introduce(text: PageText, contents: page_steps.Contents) -> str:
+    keys = "decryption keys, which open old mail and files" if text["is_history"] else "new keys"
+    files = "every file" if len(text["file_names"]) > 1 else "the file"
+    devices = "your added device only" if text["is_for_added_device"] else "each of your devices"
+    sentences = [f"These are your {keys}. Import {files} on {devices}, and type the password with its hyphens."]
+    if text["is_for_added_device"] and not text["is_history"]:
+        sentences.append("Your decryption keys, if you have any, follow with a page of their own.")
+    if text["is_after_loss"] and "encryption" in contents.uses:
+        if "signing" in contents.uses:
+            sentences.append("After the steps below, send your colleagues a signed message.")
+        else:
+            sentences.append("Ask your colleagues to replace your certificate with the one in the address book.")
+        sentences.append("Until then, they may still encrypt to your lost device.")
+    return " ".join(sentences)
+
+
+def _format_certificates(keys: Sequence[CheckedKey]) -> list[str]:
+    """Identify certificates by serial number, since NSS shows a renewed one under the former one's friendly name."""
+    if not keys:
+        return []
+    lines = ["Select by serial number: a program may suggest a wrong or old certificate."]
+    for key in keys:
+        description = describe.describe_certificate(key.certificates[0])
+        use = f"{key.use} of mail" if key.is_for_mail else key.use
+        expiry = (description["not_after"] or "").partition("T")[0]
+        lines.append(f"  Certificate for {use}, valid until {expiry}")
+        lines.append(f"    Serial   {_format_bytes(bytes.fromhex(description['serial']))}")
+    return lines
+
+
+def _format_roots(text: PageText, keys: Sequence[CheckedKey]) -> list[str]:
+    lines = []
+    for root in key_certificates.parse_all(key.root for key in keys if key.root):
+        fingerprint = hashlib.sha256(root.der).digest()
+        thumbprint = hashlib.sha1(root.der, usedforsecurity=False).digest()  # Windows shows no other when it asks
+        lines += [
+            "Trust this root certificate, but only if its fingerprint matches.",
+            f"  {describe.describe_certificate(root)['subject']}",
+            f"    SHA-256  {_format_bytes(fingerprint[:16])}:",
+            f"             {_format_bytes(fingerprint[16:])}",
+            f"    SHA-1    {_format_bytes(thumbprint)}",
+        ]
+    if not lines or list_without_root(text, keys):
+        lines += [
+            "If your device does not trust the root of a certificate, ask your help desk",
+            "for that root and its fingerprint. Import it, and trust it if they match.",
+        ]
+    return lines
+
+
+def _format_bytes(value: bytes) -> str:
+    return value.hex(":").upper()
 
 
 def to_plain_line(text: str) -> str:

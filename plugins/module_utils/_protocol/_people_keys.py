@@ -28,6 +28,12 @@ CSV_TABLE = "waiting.csv"
 JSON_TABLE = "waiting.json"
 #: Part of the path of each key in a working directory.
 WORK_DIRECTORY = "/people/work/"
+_USES = {"signature": "signing", "authentication": "authentication", "certificate_signing": "CA"}
+
+
+def name_use(usage: str) -> str:
+    """Return the word by which a person knows a key's usage."""
+    return _USES.get(usage, "encryption")
 
 
 class Progress(TypedDict):
@@ -85,6 +91,8 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     issuer: object
     passwords_to: str | None
     plaintext_pages: bool
+    page_text: object
+    trusted_roots: object
     directory: str | None
     ahead: str
     before: str | None
@@ -161,14 +169,20 @@ class PackedKey(TypedDict):
 
 
 class PageText(TypedDict):
-    """What a page states besides the password. All of it but ``file_name`` comes from the list."""
+    """What a page states besides the password."""
 
     id: str
     name: str
     addresses: list[str]
-    file_name: str
+    file_names: list[str]
     #: Whether the file has the person's old decryption keys, and no new key.
     is_history: bool
+    is_for_added_device: bool
+    is_after_loss: bool
+    #: The keys whose certificates the person must select.
+    current_key_ids: list[str]
+    #: The firm's text in place of the steps, or empty.
+    own_steps: str
 
 
 class Package(TypedDict):
@@ -178,6 +192,8 @@ class Package(TypedDict):
     profile: str
     keys: list[PackedKey]
     page: PageText
+    #: In PEM, the CAs that the inventory or an issuer has supplied. None is from the vault.
+    ca_certificates: list[str]
 
 
 class PackRequest(TypedDict):

@@ -4,7 +4,7 @@
 
 """Have CSRs signed by the PKI engine of a vault server.
 
-Only ``MOUNT/sign/ROLE`` is ever called, where the engine's role decides what is certified, and not the CSR alone.
+Only ``MOUNT/sign/ROLE`` is asked to sign, where the engine's role decides what is certified, and not the CSR alone.
 The certificates are returned unchecked; the caller validates them (key_certificate.py).
 """
 
@@ -13,6 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from typing import Any
+from urllib.parse import quote
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FormatError,
@@ -79,6 +80,22 @@ def sign(server: Server, params: Options, check_mode: bool = False) -> TaskResul
 
     outcomes = server.map_concurrently(submit, range(len(csrs)))
     return _build_result(outcomes)
+
+
+def fetch_ca_certificates(server: Server, mount: str) -> list[str]:
+    """Return the PEM chains of the engine's issuers, of which a role may use any. These paths need no permission."""
+    chains = []
+    for issuer in _read_list(server.request("list", f"{mount}/issuers"), "keys"):
+        response = server.request("get", f"{mount}/issuer/{quote(issuer, safe='')}/json")
+        chains += _read_list(response, "ca_chain")
+    return chains
+
+
+def _read_list(response: ServerResponse, member: str) -> list[str]:
+    data = response.body.get("data")
+    if response.status != 200 or not isinstance(data, Mapping) or not isinstance(data.get(member), list):
+        raise VaultError(f"the PKI engine has not listed its issuers ({response.status} {response.errors})")
+    return [str(item) for item in data[member]]
 
 
 def _build_result(outcomes: list[Mapping[str, Any] | KeyopsError]) -> TaskResult:

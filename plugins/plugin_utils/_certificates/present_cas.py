@@ -11,7 +11,11 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, ca_lineages
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+    absent_cas,
+    ca_lineages,
+    reported_chains,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -28,6 +32,7 @@ def announce(host: str, copy: CaCopy) -> None:
     topic = _name_topic(host, copy.path)
     number = len(run_notes.read(topic))
     run_notes.add(topic, json.dumps([number, copy.id, copy.not_after]))
+    reported_chains.add(ca_lineages.name_ca(host, copy.path), copy.certificate)
 
 
 def read_announced(settings: Mapping[str, Any]) -> PresentCa | None:

@@ -50,6 +50,13 @@ def read_recipient(passwords_to: str | None, plaintext_pages: bool) -> bytes | N
     return certificate
 
 
+def read_page_text(value: object) -> str:
+    """Return the firm's own steps for the page; empty if it has none."""
+    if value and not isinstance(value, str):
+        raise OptionError("keyops_people_page_text: it must be text; in YAML, begin it with |")
+    return str(value or "")
+
+
 def warn_of_expiry(recipient: bytes, now: datetime.datetime) -> list[str]:
     """Return a warning if the help desk's DER certificate expires soon."""
     expiry = agent_certificate.get_validity_time(x509_loading.load_certificate(recipient), "not_valid_after")

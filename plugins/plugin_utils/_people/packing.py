@@ -22,8 +22,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity im
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names, key_files, summary
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
+    FOR_DEVICES,
+    Cause,
+    Delivery,
+    Person,
+    Stage,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
+    ca_certificates,
+    file_names,
+    key_files,
+    summary,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import people_evidence
 
@@ -55,9 +66,10 @@ def write(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Written]:
         return []
     parcels = [replace(parcel, delivery=_locate(run, parcel)) for parcel in parcels]
     recipient = run.settings.recipient
+    cas = ca_certificates.collect(run)
     request = protocol.PackRequest(
         recipient=canonical.encode_base64(recipient) if recipient else None,
-        packages=[_build_package(run, parcel) for parcel in parcels],
+        packages=[_build_package(run, parcel, cas) for parcel in parcels],
     )
     reply = run.host.connection.call(protocol.PACK, request)  # 1
     run.changed = True
@@ -101,18 +113,46 @@ def _locate(run: PeopleRun, parcel: Parcel) -> Delivery:
     return replace(parcel.delivery, file=file, page=page, waiting=(file, page), page_key_id=page_key_id)
 
 
-def _build_package(run: PeopleRun, parcel: Parcel) -> protocol.Package:
-    person = run.people[parcel.person_id]
-    delivery = parcel.delivery
-    profile = run.plan.rows[parcel.person_id].profile
-    page = protocol.PageText(
+def _build_package(run: PeopleRun, parcel: Parcel, cas: list[str]) -> protocol.Package:
+    return protocol.Package(
+        token=parcel.delivery.token,
+        profile=run.plan.rows[parcel.person_id].profile,
+        keys=list(parcel.keys),
+        page=describe_page(run.people[parcel.person_id], parcel.delivery, run.settings.page_text),
+        ca_certificates=cas,
+    )
+
+
+def describe_page(person: Person, delivery: Delivery, own_steps: str) -> protocol.PageText:
+    """Return what a delivery's page states."""
+    if delivery.is_history:
+        kinds = [order.kind for order in person.orders if order.kind in FOR_DEVICES]
+        is_for_added_device = kinds[-1:] == [Cause.ADD_DEVICE]
+        # Any other device has got its current keys in the order's first file.
+        current = [key for _delivery, key in person.find_current().values()] if is_for_added_device else []
+    else:
+        is_for_added_device = delivery.cause is Cause.ADD_DEVICE
+        current = list(delivery.keys)
+    return protocol.PageText(
         id=person.id,
         name=person.name,
         addresses=list(person.addresses),
-        file_name=posixpath.basename(delivery.file),
+        file_names=[posixpath.basename(delivery.file)],
         is_history=delivery.is_history,
+        is_for_added_device=is_for_added_device,
+        is_after_loss=_is_after_loss(person, delivery),
+        current_key_ids=[key.key_id for key in current],
+        own_steps=own_steps,
     )
-    return protocol.Package(token=delivery.token, profile=profile, keys=list(parcel.keys), page=page)
+
+
+def _is_after_loss(person: Person, delivery: Delivery) -> bool:
+    """Return whether a delivery has the first keys after a lost device, or replaces such a one that never arrived."""
+    if delivery.cause is not Cause.RESEND:
+        return delivery.cause is Cause.LOST_DEVICE
+    skipped = (Cause.RESEND, Cause.HISTORY, Cause.ADD_DEVICE)
+    causes = [earlier.cause for earlier in person.deliveries if earlier.cause not in skipped]
+    return causes[-1:] == [Cause.LOST_DEVICE]
 
 
 def _advance(delivery: Delivery, stage: Stage) -> Delivery:

@@ -33,12 +33,16 @@ class Settings:
     Attributes:
         issuer: The issuer of the entries that name none.
         recipient: The help desk's DER certificate, or None for plaintext pages.
+        page_text: The firm's own steps, or empty.
+        trusted_roots: The unvalidated value of ``keyops_trusted_roots``.
     """
 
     entries: Mapping[str, KeyEntry] = field(repr=False)
     issuer: object = field(repr=False)
     archiving: ArchiveSettings = field(repr=False)
     recipient: bytes | None = field(repr=False)
+    page_text: str = ""
+    trusted_roots: object = field(default=None, repr=False)
 
 
 @dataclass

@@ -147,6 +147,13 @@ def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
     if totals["pages"]:
         pages = posixpath.join(directory, protocol.PAGES)
         yield f"have the help desk move the {totals['pages']} page(s) out of {run.host.name}:{pages}, and print them."
+    after_loss = run.progress["events"].get(_DELIVERIES[Cause.LOST_DEVICE])
+    if after_loss:
+        step = "send colleagues a signed message" if run.wanted.signing_entries else "give colleagues the certificate"
+        yield (
+            f"after the import, have {join_first(after_loss, _MAX_NAMED_PEOPLE)} {step}. Until then, mail programs may "
+            "still encrypt to the lost key."
+        )
     for person, delivery in run.list_deliveries():
         if delivery.is_history and delivery.is_in_progress:
             purpose = "once the agents have approved" if delivery.keys else "to ask the agents for the old keys"

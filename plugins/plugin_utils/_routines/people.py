@@ -16,13 +16,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import present_cas, revocation_offers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import CESSATION
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import crls, revoke
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import crls, people_roots, revoke
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
 
 #: By option, the variables that only deliveries need, and that often read files.
-_DELIVERY_VARIABLES = {"recovery_groups": "keyops_recovery_groups", "passwords_to": "keyops_people_passwords_to"}
+_DELIVERY_VARIABLES = {
+    "recovery_groups": "keyops_recovery_groups",
+    "passwords_to": "keyops_people_passwords_to",
+    "page_text": "keyops_people_page_text",
+}
 
 
 class Inputs(TypedDict):
@@ -40,6 +44,7 @@ class People(Routine[Inputs]):
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
         self._options = {**inputs["options"], **_evaluate_delivery_options(run)}
+        self._options["trusted_roots"] = people_roots.evaluate(run)
         self._result: TaskResult = {}
 
     def proceed(self) -> None:

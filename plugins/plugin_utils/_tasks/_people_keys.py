@@ -248,16 +248,20 @@ def _read_settings(task: _Task, obstacles: Obstacles) -> tuple[Settings, list[st
     entries: list[key_entries.KeyEntry] = []
     warnings: list[str] = []
     recipient = None
+    page_text = ""
     with obstacles:
         entries, warnings = key_entries.read(params["keys"], params["issuer"], task.policy)
         recipient = help_desk.read_recipient(params["passwords_to"], params["plaintext_pages"])
+        page_text = help_desk.read_page_text(params["page_text"])
     archive_settings = ArchiveSettings(
         recovery_groups=params["recovery_groups"],
         minimum_threshold=params["minimum_threshold"],
         key_owner=task.host,
         on_refusal="fail",
     )
-    return Settings({entry.name: entry for entry in entries}, params["issuer"], archive_settings, recipient), warnings
+    by_name = {entry.name: entry for entry in entries}
+    settings = Settings(by_name, params["issuer"], archive_settings, recipient, page_text, params["trusted_roots"])
+    return settings, warnings
 
 
 def _require_current_vault(task: _Task) -> None:

@@ -49,12 +49,12 @@ def read(roots: object, crls: object, cas: Sequence[InventoryCa]) -> TrustLists:
     if not roots:
         raise OptionError(f"{ROOTS}: ca_file and crl_file need it. List each root as {_FORMS}")
     lists = TrustLists()
-    for index, entry in enumerate(_to_list(roots)):
+    for index, entry in enumerate(to_list(roots)):
         try:
             _add_root(lists, entry, cas)
         except KeyopsError as error:
             raise type(error)(f"{ROOTS}[{index}]: {error}. Give {_FORMS}") from error
-    for index, entry in enumerate(_to_list(crls or [])):
+    for index, entry in enumerate(to_list(crls or [])):
         try:
             _add_crls(lists, entry, f"{CRLS}[{index}]")
         except KeyopsError as error:
@@ -80,20 +80,27 @@ def add_single_cas(lists: TrustLists, items: Iterable[Mapping[str, Any]], cas: S
             raise type(error)(f"keyops_keys: {item['key']}: crl_ca: {error}") from error
 
 
-def _to_list(value: object) -> Sequence[object]:
+def to_list(value: object) -> Sequence[object]:
+    """Return the entries of a variable, which may be a single one."""
     return value if isinstance(value, (list, tuple)) else [value]
 
 
 def _add_root(lists: TrustLists, entry: object, cas: Sequence[InventoryCa]) -> None:
     if isinstance(entry, Mapping):
         lists.root_names.append(_find_declared(entry, cas).name)
-        return
-    content = _read_content(entry)
-    for facts in ca_replies.parse(content, "its content"):
+    else:
+        lists.roots += read_roots(entry)
+
+
+def read_roots(entry: object) -> list[str]:
+    """Return, in PEM, the CA certificates of an entry that is a file or PEM text."""
+    roots = []
+    for facts in ca_replies.parse(_read_content(entry), "its content"):
         certificate = x509_loading.load_certificate(facts.der)
         if not facts.is_authority and certificate.subject != certificate.issuer:
             raise FormatError(f"{trusted_cas.describe(certificate)} is not a CA")
-        lists.roots.append(trusted_cas.encode(certificate))
+        roots.append(trusted_cas.encode(certificate))
+    return roots
 
 
 def _find_declared(entry: Mapping[str, object], cas: Sequence[InventoryCa]) -> InventoryCa:

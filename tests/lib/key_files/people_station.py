@@ -90,11 +90,14 @@ class Station:
         assert self.change(start=[token]) == {}
         text = {"id": "e1", "name": "Anna Berg", "addresses": ["anna@example.org"], "is_history": False}
         keys = [self.add_key(token, usage) for usage in usages]
+        text.update(is_for_added_device=False, is_after_loss=False, own_steps="")
+        text["current_key_ids"] = [key["key_id"] for key in keys]
         return {
             "token": token,
             "profile": "windows",
             "keys": keys,
-            "page": {**text, "file_name": f"{token}.p12", **page},
+            "page": {**text, "file_names": [f"{token}.p12"], **page},
+            "ca_certificates": [],
         }
 
     def file(self, token: str) -> Path:

@@ -24,6 +24,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import reported_chains
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import certsrv_pages
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.adcs_settings import AdcsSettings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.certsrv_client import CertsrvClient
@@ -58,6 +59,7 @@ class _Enrolment:
 
     def __init__(self, settings: AdcsSettings, client: CertsrvClient) -> None:
         self._client = client
+        self._url = settings.url
         self._template = settings.template
         self._source = f"AD CS at {settings.url}, template {settings.template}"
         self._warnings: list[str] = []
@@ -121,7 +123,9 @@ class _Enrolment:
         if isinstance(certificate, Disposition):
             return self._build_unissued_row(certificate, number)
         try:
-            return _build_issued_row(certificate, self._client.fetch_chain(number))
+            chain = self._client.fetch_chain(number)
+            reported_chains.add(self._url, "".join(_write_pem(ca) for ca in chain if ca.is_authority))
+            return _build_issued_row(certificate, chain)
         except KeyopsError as error:
             return self._postpone_download(number, error)
 

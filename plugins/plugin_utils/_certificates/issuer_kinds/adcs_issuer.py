@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from typing import ClassVar
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, reported_chains
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import adcs_settings
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
     CheckContext,
@@ -50,6 +50,9 @@ class AdcsIssuer(Issuer):
         from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import adcs_enrolment
 
         return adcs_enrolment.enrol(settings, orders)
+
+    def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
+        return reported_chains.read(adcs_settings.read_url(self.settings["url"]))
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke nothing, and report the command for each certificate of this CA. The template need not be valid."""

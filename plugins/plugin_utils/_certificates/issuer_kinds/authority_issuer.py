@@ -36,6 +36,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     issuer_settings,
     new_ca_keys,
     present_cas,
+    reported_chains,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import (
     authority_checks,
@@ -195,6 +196,13 @@ class AuthorityIssuer(Issuer):
     def find_present_ca(self, playbook_dir: str, vault: Vault) -> PresentCa | None:
         dates = self.read_dates(playbook_dir)
         return PresentCa(dates["id"], dates["not_after"]) if dates else present_cas.read(vault, self.settings)
+
+    def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
+        if not self._is_at_hand:
+            host = str(self.settings.get("host") or "localhost")
+            return reported_chains.read(ca_lineages.name_ca(host, str(self.settings["certificate"])))
+        params, _warnings = issuer_settings.read_ca_options(self.settings, context.playbook_dir)
+        return [ca_settings.load_ca(params).encode_chain()]
 
     def renew_crl(self, context: CrlContext) -> list[str]:
         if self.needs_crl_task():

@@ -300,6 +300,10 @@ class Issuer(ABC):
         """Return the CA that would sign now, if the controller has its certificate or a run has recorded it."""
         return None
 
+    def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
+        """Return PEM texts with the CA's certificate and those above it, as far as the CA itself supplies them."""
+        return []
+
     def get_mount(self) -> str | None:
         """Return the path of the CA on a vault server, at which the status can ask for those dates."""
         return None

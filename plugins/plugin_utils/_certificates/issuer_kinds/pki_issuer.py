@@ -67,6 +67,13 @@ class PkiIssuer(Issuer):
         with _connect(params["vault"], context) as server:
             return pki_revocation.revoke(server, params["mount"], certificates, context.check_mode)
 
+    def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
+        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import pki_engine
+
+        params = context.read_options(self.options, dict(self.settings))
+        with _connect(params["vault"], context) as server:
+            return pki_engine.fetch_ca_certificates(server, self.get_mount())
+
     def find_revoking_module(self) -> str | None:
         """Use a separate task for an engine in ``keyops_vault``, so that other revocations do not depend on that."""
         has_own_vault = issuer_settings.require_dictionary(self.settings).get("vault")

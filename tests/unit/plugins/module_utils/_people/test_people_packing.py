@@ -232,7 +232,7 @@ def test_file_and_page_match_after_a_kill_at_any_write(station, is_rewritten):
         token = f"t{number}"
         package = station.prepare(token, ("signature",))
         if is_rewritten:
-            station.pack({**package, "page": {**package["page"], "file_name": "former.p12"}})
+            station.pack({**package, "page": {**package["page"], "file_names": ["former.p12"]}})
         if not run_until_step(lambda package=package: station.pack(package).changed, number).was_killed:
             break
         station.deliver(package)

@@ -1,0 +1,46 @@
+# Copyright: keyops.lifecycle contributors
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Find the root that a person is told to trust.
+
+Any archiver can put a certificate into the vault. So a root counts only if the inventory or the issuer has supplied
+it. The CAs below it may come from anywhere, because each signature is verified.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
+from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
+from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+
+
+def find(certificate: bytes, authentic: Sequence[bytes], others: Sequence[bytes]) -> list[bytes]:
+    """Return the DER CAs from a certificate's issuer up to an authentic root; none if there is no such path."""
+    cas = key_certificates.parse_all(authentic)
+    # Of a renewed CA's certificates, the one that lasts longest is found first.
+    cas.sort(key=lambda ca: describe.describe_certificate(ca)["not_after"] or "", reverse=True)
+    cas += [ca for ca in key_certificates.parse_all(others) if ca.is_authority]
+
+    visited = {certificate}
+    paths = [[certificate]]
+    for path in paths:  # also visits those that it appends
+        for ca in cas:
+            if ca.der in visited or not _has_issued(ca.der, path[-1]):
+                continue
+            if ca.der in authentic and describe.describe_certificate(ca)["self_signed"]:
+                return [*path[1:], ca.der]
+            visited.add(ca.der)
+            paths.append([*path, ca.der])
+    return []
+
+
+def _has_issued(ca: bytes, certificate: bytes) -> bool:
+    try:
+        with x509_loading.translate_errors():
+            return trusted_cas.has_issued(x509_loading.load_certificate(ca), x509_loading.load_certificate(certificate))
+    except FormatError:  # an old certificate may be malformed, and is delivered all the same
+        return False
