@@ -176,6 +176,7 @@ def test_corrected_entry_keeps_the_other_request(world, adcs, purpose, number):
     assert not again.changed and "neither a CRL" not in again.screen
 
 
+@pytest.mark.full
 def test_rotate_replaces_a_key_that_was_denied_for_its_size(world, adcs):
     world.variables["keyops_issuer"] = {"adcs": adcs.build_settings()}
     adcs.minimum_key_size = 384
@@ -188,3 +189,20 @@ def test_rotate_replaces_a_key_that_was_denied_for_its_size(world, adcs):
     assert outcome.succeeded, outcome.message
     assert [bool(request.certificate) for request in adcs.requests] == [False, True]
     assert _play(world, "provision").succeeded
+
+
+@pytest.mark.full
+def test_corrected_entry_has_its_former_certificate_revoked(world, adcs):
+    staff = world.add_staff()
+    staff.hire()
+    signing = {"purpose": "smime_signing", "issuer": world.variables.pop("keyops_issuer")}
+    encryption = {"purpose": "smime_encryption", "algorithm": "ec-p256"}
+    _play(world, "people", keyops_people_keys=[encryption, signing])
+    adcs.approve(1)
+
+    outcome = _play(world, "people", keyops_people_keys=[{**encryption, "algorithm": "ec-p384"}, signing])
+
+    assert outcome.succeeded, outcome.message
+    assert "revoked (1)" in outcome.screen.lower()
+    assert len(adcs.requests) == len(staff.list_waiting("files")) == 1
+    assert _play(world, "status").succeeded

@@ -311,3 +311,24 @@ def test_a_certificate_that_no_parser_reads_stays_until_it_is_removed(web: Web) 
     web.certificate.unlink()
     web.provision()
     assert "OK" in verify_with_openssl(web.ca.certificate, web.certificate.read_text())
+
+
+@pytest.mark.parametrize(
+    ("purpose", "granted", "omitted", "warns"),
+    [
+        ("emailProtection", "keyEncipherment", "dataEncipherment", False),
+        ("emailProtection", "digitalSignature", "nonRepudiation", False),
+        ("emailProtection", "dataEncipherment", "keyEncipherment", True),
+        ("codeSigning", "digitalSignature", "nonRepudiation", True),
+    ],
+)
+def test_ca_may_omit_the_bits_that_mail_does_not_need(
+    tmp_path: Path, purpose: str, granted: str, omitted: str, warns: bool
+) -> None:
+    csr = authorities.create_csr(tmp_path, "anna", f"keyUsage={granted},{omitted}", f"extendedKeyUsage={purpose}")
+    template = tmp_path / "template"
+    template.write_text(f"keyUsage={granted}\n")
+    certificate = signed_by_openssl(authority(tmp_path / "ca"), csr, "-extfile", str(template))
+    terms = issued.Requirements(csr_profiles.extract_content(x509.load_pem_x509_csr(csr.encode())), None)
+
+    assert bool(issued.validate(issued.read(certificate), terms, "anna.pem")) == warns
