@@ -32,7 +32,6 @@ WITHOUT_POLICY = {
     "playbooks/drill.yml": "a drill is exempt: its key encrypts nothing",
     "roles/agent/tasks/keys.yml": "an agent's machine has no inventory",
     "roles/data_recovery/tasks/ask.yml": "a data recovery is exempt: its keys are only in memory",
-    "roles/people/tasks/history.yml": "the action reads the variable, so that a missing file only warns",
     "roles/recovery/tasks/create_request.yml": "the action reads the variable, so that a missing file only warns",
     "roles/recovery/tasks/recover.yml": "the action reads the variable, so that a missing file only warns",
     "roles/recovery/tasks/requester.yml": "a policy never stands between a quorum and its data",

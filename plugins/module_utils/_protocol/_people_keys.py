@@ -82,6 +82,19 @@ class HistoryRequest(TypedDict):
     wanted: list[dict[str, str]]
 
 
+class HistoryResult(TypedDict):
+    """The outcome of a HistoryRequest."""
+
+    person: str
+    key_owner: str
+    #: Empty if there is no request, as in check mode.
+    request_id: str
+    letter_lines: list[str]
+    #: Whether the request is new, or lacks approvals. ``error`` then names those.
+    awaits_agents: bool
+    error: ErrorRow | None
+
+
 class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     """The module's options. The station receives only ``state_dir`` and ``directory``."""
 
@@ -108,7 +121,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     obstacle: str | None
     previous: Progress | None
     issuer_problems: dict[str, str] | None
-    history_results: list[dict[str, Any]] | None
+    history_results: list[HistoryResult] | None
     revoked: list[dict[str, Any]] | None
 
 

@@ -12,13 +12,11 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_agree, is_kem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import QuorumNotReached
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
@@ -210,23 +208,23 @@ class Histories:
         return Parcel(person.normalized_id, replace(delivery, keys=keys), packed)
 
 
-def read_results(run: PeopleRun, results: Sequence[Mapping[str, Any]]) -> None:
-    """Report on the role's tasks. Each result has a ``history``, and the results ``request`` and ``recovery``."""
+def read_results(run: PeopleRun, results: Sequence[protocol.HistoryResult]) -> None:
+    """Report the failed requests and recoveries, and what the agents need for the others."""
     for result in results:
-        person_id = result["history"]["person"]
-        request = result["request"]
-        recovery = result["recovery"]
-        last = request if recovery.get("skipped") else recovery
-        is_waiting = last.get("error_class") == QuorumNotReached.__name__
-        if "msg" in last and not is_waiting:
-            run.record_problem(person_id, {"class": last.get("error_class", "HostError"), "message": last["msg"]})
-        elif request["request_id"] is None:  # check mode creates none
-            run.record_event("Recovery requested", [person_id])
-        elif is_waiting or last is request:
-            code = spoken_code.format_code(request["request_id"])
-            lines = [f"For {person_id}, tell the agents the key owner {request['key_owner']} and the code {code}"]
-            lines.append(f"Request ID: {request['request_id']}")
-            lines += request.get("letter_lines", [])
-            if is_waiting:
-                lines.append(last["msg"])
-            run.progress["instructions"] += lines
+        if result["error"] and not result["awaits_agents"]:
+            run.record_problem(result["person"], result["error"])
+        elif not result["request_id"]:
+            run.record_event("Recovery requested", [result["person"]])
+        elif result["awaits_agents"]:
+            run.progress["instructions"] += _describe_single(result)
+            if result["error"]:
+                run.progress["instructions"].append(result["error"]["message"])
+
+
+def _describe_single(result: protocol.HistoryResult) -> list[str]:
+    code = spoken_code.format_code(result["request_id"])
+    return [
+        f"For {result['person']}, tell the agents the key owner {result['key_owner']} and the code {code}",
+        f"Request ID: {result['request_id']}",
+        *result["letter_lines"],
+    ]

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The role people: call _people_keys, and again after the certificates and the revocations that it needs."""
+"""The role people: call _people_keys, and again after the certificates, revocations and recoveries that it needs."""
 
 from __future__ import annotations
 
@@ -16,7 +16,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import present_cas, revocation_offers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import CESSATION
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import crls, people_roots, revoke
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import (
+    crls,
+    history_recovery,
+    people_roots,
+    revoke,
+)
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
@@ -46,21 +51,21 @@ class People(Routine[Inputs]):
         self._options = {**inputs["options"], **_evaluate_delivery_options(run)}
         self._options["trusted_roots"] = people_roots.evaluate(run)
         self._result: TaskResult = {}
+        self._crl_problems: Sequence[problems.Problem] = ()
 
     def proceed(self) -> None:
         self._call({})
-        if "history_results" in self._options:  # the role has come this far before
-            return
         self._ask_cas()
-        found = crls.renew_for_people(self.run, self._options["keys"], self._options["issuer"])
+        self._crl_problems = crls.renew_for_people(self.run, self._options["keys"], self._options["issuer"])
         if self.run.remember(self._has_changed_ca):
             self._call({"previous": self._result["progress"]})
             self._ask_cas()
-        self._result["progress"]["crl_problems"] = found  # so that the step after the histories returns them too
+        if "to_recover" in self._result:
+            self._call({"history_results": history_recovery.request_or_recover(self.run, self._result["to_recover"])})
 
     def build_result(self) -> TaskResult:
         result = select_values(self._result)
-        found = list(result.get("progress", {}).get("crl_problems", ()))
+        found = list(self._crl_problems)
         if "problem" in result:
             found.insert(0, problems.read({**result["problem"], "remedies": self._result.get("remedies")}))
         if found:

@@ -20,10 +20,6 @@
       ansible.builtin.include_tasks: ../../../playbooks/tasks/errands/errand_loop.yml
       when: __keyops_people.waits is defined
 
-- name: Request or recover the histories
-  ansible.builtin.include_tasks: histories.yml
-  when: __keyops_people.to_recover is defined
-
 - name: Summarize
   ansible.builtin.debug:
     msg: "{{ __keyops_people.lines }}"

@@ -2,8 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# Takes __keyops_answers after the histories: the progress so far, and their results.
-# The routine evaluates keyops_recovery_groups and keyops_people_passwords_to, so that a failed lookup stops no revocation.
+# The routine evaluates keyops_recovery_groups, keyops_people_passwords_to and the requester's variables, so that a failed lookup stops no revocation.
 - name: Make the keys match the list
   keyops.lifecycle._people:
     resumes: "{{ __keyops_routine | default('') == 'people' }}"
@@ -26,8 +25,6 @@
         lost_device: "{{ keyops_people_lost_device | default([], true) }}"
         reason: "{{ keyops_reason | default(omit, true) }}"
         revoked_by_hand: "{{ keyops_revoked_by_hand | default([], true) }}"
-        previous: "{{ __keyops_answers.progress | default(omit) }}"
-        history_results: "{{ __keyops_answers.history_results | default(omit) }}"
         minimum_threshold: "{{ keyops_minimum_threshold }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
