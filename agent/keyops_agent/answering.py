@@ -10,7 +10,7 @@ import importlib
 import os
 import socket
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, TypedDict
 
@@ -31,7 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
     HostReply,
     SendStep,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, joint_letters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
@@ -66,21 +66,41 @@ class _ProblemRow(TypedDict, total=False):
     problems: list[str]
 
 
-def read_letter(files: Sequence[str], signed: dict[str, bytes]) -> tuple[Letter, Vault]:
-    """Read a letter (a task sent to a recovery agent) from its files; return it and a vault of the objects it carries.
+@dataclass(frozen=True)
+class ReceivedLetter:
+    """A letter, with the vault in which its step is performed.
 
-    Args:
-        signed: Receives, by path, the signed messages, such as approvals, that the agent later stores in that vault.
+    Attributes:
+        signed: For a letter from a file, receives by path the statements that the agent stores in that vault.
+        singles: The letters that a joint letter stands for. Each has a vault of its own, if it came in a file.
     """
+
+    letter: Letter
+    vault: Vault
+    signed: dict[str, bytes] = field(default_factory=dict, repr=False)
+    singles: Sequence[ReceivedLetter] = ()
+
+
+def read_letter(files: Sequence[str]) -> ReceivedLetter:
+    """Read a letter from its files."""
     parts = _read_parts(files)
     try:
         message = armour.join_parts(parts)
         letter = Letter.parse(message.header)
-        if letter.contents != hash_contents(message.objects):
-            raise FormatError("it is damaged: its contents were changed. Tell the officer")
+        if not letter.is_joint:
+            return _open_single(message)
+        singles = [_open_single(single) for single in joint_letters.extract(message)]
+        return ReceivedLetter(letter, CarriedVault({}, lambda _statements: None), singles=singles)
     except FormatError as error:
         raise type(error)(f"{', '.join(files)}: {error}") from error
-    return letter, CarriedVault(message.objects, signed.update)
+
+
+def _open_single(message: armour.Message) -> ReceivedLetter:
+    letter = Letter.parse(message.header)
+    if letter.contents != hash_contents(message.objects):
+        raise FormatError("it is damaged: its contents were changed. Tell the officer")
+    signed: dict[str, bytes] = {}
+    return ReceivedLetter(letter, CarriedVault(message.objects, signed.update), signed)
 
 
 def _read_parts(files: Sequence[str]) -> list[armour.Part]:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path
-from typing import TypedDict
 
 import click
 
@@ -20,6 +19,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+    DONE,
     Letter,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
@@ -34,7 +34,7 @@ from keyops_agent import (
     waiting_letters,
     wording,
 )
-from keyops_agent.consent import answer_interactively, print_letter
+from keyops_agent.consent import Answer, Choices, answer_interactively, print_letter
 from keyops_agent.dialogue import print_lines
 from keyops_agent.directory import AgentDirectory
 from keyops_agent.directory_choice import PATH, choose_directory, directory_option, list_directories
@@ -42,13 +42,6 @@ from keyops_agent.directory_choice import PATH, choose_directory, directory_opti
 _vault_option = click.option(
     "--vault", "login", type=PATH, help="File with your keyops_vault. [default: vault.yml in your directory]"
 )
-
-
-class _AnswerOptions(TypedDict):
-    """The options of the command ``answer`` that determine the reply."""
-
-    decline: str | None
-    allow_file: bool
 
 
 @click.command()
@@ -60,6 +53,12 @@ class _AnswerOptions(TypedDict):
     is_flag=True,
     help="Allow a key from a hardware token to be recovered into a file, or through memory.",
 )
+@click.option(
+    "--leave-out",
+    metavar="KEY-OWNER",
+    multiple=True,
+    help="In a letter about several people, do not answer for the person who would get these keys. May be repeated.",
+)
 @click.option("--output", type=PATH, help="Directory for the reply. [default: that of the letter]")
 @_vault_option
 def answer(
@@ -69,6 +68,7 @@ def answer(
     login: Path | None,
     decline: str | None,
     allow_file: bool,
+    leave_out: tuple[str, ...],
 ) -> None:
     """Answer a letter: its file, or the files of all its parts.
 
@@ -76,18 +76,19 @@ def answer(
     """
     if decline is not None:
         check_reason(decline.strip())
-    options = _AnswerOptions(decline=decline, allow_file=allow_file)
+    options = Choices(decline, allow_file, leave_out)
 
     if not letter or _is_letter_id(letter[0]):
         agent_dir = choose_directory(chosen)
         with answering.connect_to_vault(login or agent_dir.path / "vault.yml") as vault:
-            failure = _answer_on_server(agent_dir, vault, "".join(letter), login, options)
+            answers = _answer_on_server(agent_dir, vault, "".join(letter), login, options)
     else:
         files = [os.path.realpath(path) for path in letter]
         directories = list_directories(chosen)
         reply_directory = output or guidance.choose_reply_directory(Path(files[0]))
-        failure = _answer_file(directories, files, reply_directory, options)
+        answers = _answer_file(directories, files, reply_directory, options)
 
+    failure = "; ".join(signed.failure for signed in answers if signed.failure)
     if failure:
         raise click.ClickException(f"the step is incomplete, and your reply says so: {wording.reword(failure)}")
 
@@ -106,13 +107,13 @@ def show_letter(letter: tuple[str, ...], chosen: Path | None, login: Path | None
         with answering.connect_to_vault(login or agent_dir.path / "vault.yml") as vault:
             letter_id = "".join(letter) or _offer_waiting_letters(agent_dir, vault)
             if letter_id:
-                print_letter(vault, _find_letter(agent_dir, vault, letter_id))
+                print_letter(_find_letter(agent_dir, vault, letter_id))
     else:
         files = [os.path.realpath(path) for path in letter]
-        parsed, carried_vault = answering.read_letter(files, {})
+        received = answering.read_letter(files)
         directories = list_directories(chosen)
-        _find_addressee(directories, parsed)  # raises AgentUnknown for another agent's letter
-        print_letter(carried_vault, parsed)
+        _find_addressee(directories, received.letter)  # raises AgentUnknown for another agent's letter
+        print_letter(received)
 
 
 def _is_letter_id(argument: str) -> bool:
@@ -141,34 +142,35 @@ def _list_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> list[mailb
     """Return the letters (tasks sent to a recovery agent) on a vault server that this agent has not answered."""
     own_ids = agent_dir.key_ids
     waiting = []
-    for sent in mailbox.read_outstanding(vault):
+    for sent in mailbox.read_listed(vault):
         addressee = sent.letter.to
-        if (addressee.agent_id, addressee.signer_id) == own_ids:
+        if (addressee.agent_id, addressee.signer_id) == own_ids and sent.state != DONE:
             waiting.append(sent)
-    return waiting
+    joints = [sent for sent in waiting if mailbox.select_covered(sent.letter, waiting)]
+    return joints + [sent for sent in waiting if not sent.letter.is_joint]
 
 
-def _find_letter(agent_dir: AgentDirectory, vault: Vault, letter_id: str) -> Letter:
+def _find_letter(agent_dir: AgentDirectory, vault: Vault, letter_id: str) -> answering.ReceivedLetter:
     """Return the unanswered letter (a task sent to this recovery agent) whose ID begins with these 12 digits.
 
     Raise ObjectNotFound if the vault server has none.
     """
-    for sent in _list_waiting_letters(agent_dir, vault):
+    waiting = _list_waiting_letters(agent_dir, vault)
+    for sent in waiting:
         if sent.letter_id[:12] == letter_id:
-            return sent.letter
+            covered = mailbox.select_covered(sent.letter, waiting)
+            singles = [answering.ReceivedLetter(single.letter, vault) for single in covered]
+            return answering.ReceivedLetter(sent.letter, vault, singles=singles)
     raise ObjectNotFound("no such letter is waiting: it is answered or stale. Run keyops-agent answer for the list")
 
 
-def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, options: _AnswerOptions) -> str:
+def _answer_file(directories: list[AgentDirectory], files: list[str], output: Path, options: Choices) -> list[Answer]:
     """Let a recovery agent perform or decline a task that was sent as ``files``, such as approving a key recovery.
 
     ``directories`` are the local agents' key directories. The reply is written into the directory ``output``.
-
-    Returns:
-        A description of what remains undone of the task, or "" if there is nothing.
     """
-    signed: dict[str, bytes] = {}
-    letter, vault = answering.read_letter(files, signed)
+    received = answering.read_letter(files)
+    letter = received.letter
     agent_dir = _find_addressee(directories, letter)
 
     reply_name = f"{letter.build_file_name()}.reply"
@@ -179,41 +181,40 @@ def _answer_file(directories: list[AgentDirectory], files: list[str], output: Pa
     if any(output.glob(f"{reply_name}*.txt")):
         print_lines("You have answered this letter before. A new reply replaces that file.")
 
-    envelope, failure = answer_interactively(agent_dir, vault, letter, files, signed, **options)
+    answers = answer_interactively(agent_dir, received, files, options)
 
     greeting = f"Reply of {agent_dir.name}. Send it to the officer, who saves it in the inbox."
-    reply_files = armour.write(armour.REPLY, armour.Message(envelope, signed), str(output / reply_name), greeting)
+    messages = [armour.Message(reply.envelope, reply.received.signed) for reply in answers]
+    reply_files = armour.write_several(armour.REPLY, messages, str(output / reply_name), greeting)
     for path in reply_files:
         print_lines(f"Send to the officer: {path}")
     print_lines("Delete the letter and the reply once it has arrived.")
-    return failure
+    return answers
 
 
 def _answer_on_server(
-    agent_dir: AgentDirectory, vault: Vault, letter_id: str, login: Path | None, options: _AnswerOptions
-) -> str:
+    agent_dir: AgentDirectory, vault: Vault, letter_id: str, login: Path | None, options: Choices
+) -> list[Answer]:
     """Let a recovery agent perform or decline a task (a "letter") on the vault server, and store the reply there.
 
     Without a letter ID or ``--decline``, list the waiting letters instead. ``login`` is the file with the server's
     connection settings, or None for the default file.
-
-    Returns:
-        A description of what remains undone of the task, or "" if there is nothing.
     """
-    if not letter_id and (guidance.is_guided() or options["decline"] is None):
+    if not letter_id and (guidance.is_guided() or options.decline is None):
         letter_id = _offer_waiting_letters(agent_dir, vault)
         if not letter_id:
-            return ""
+            return []
 
-    letter = _find_letter(agent_dir, vault, letter_id)
+    received = _find_letter(agent_dir, vault, letter_id)
     letter_arguments = [letter_id]
     if login:
         letter_arguments += ["--vault", str(login)]
-    envelope, failure = answer_interactively(agent_dir, vault, letter, letter_arguments, {}, **options)
+    answers = answer_interactively(agent_dir, received, letter_arguments, options)
 
-    mailbox.add_answer(vault, letter, envelope)
+    for reply in answers:
+        mailbox.add_answer(vault, reply.received.letter, reply.envelope)
     print_lines("Your reply is on the vault server. Tell the officer.")
-    return failure
+    return answers
 
 
 def _offer_waiting_letters(agent_dir: AgentDirectory, vault: Vault) -> str:

@@ -55,9 +55,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract i
 from keyops_agent.certificate_names import CertificateNames
 from keyops_agent.listings import Line, Listing
 
+#: The first lines of a question say who asks for what, and why.
+OPENING_LINES = 2
 #: The callers who give the agent a code, as the prompt names them.
 _OFFICER = "the officer"
-_REQUESTER = "the requester"
+REQUESTER = "the requester"
 #: The purposes of the decisions that the officer requests. All other decisions have a requester of their own.
 _OFFICER_PURPOSES = (*SHARE_PURPOSES, RETIRE_REVISION)
 
@@ -184,7 +186,7 @@ def _build_recovery_question(vault: Vault, step: Step, _own_id: str) -> Question
         lines.append(f"WARNING: this request is reported to be against the policy: {escape_controls(step.reason)}.")
 
     options = {"request_id": step.subject_id, "expected_owner": request.key_owner}
-    question = Question("recovery_approval", options, lines, [(_REQUESTER, step.subject_id)])
+    question = Question("recovery_approval", options, lines, [(REQUESTER, step.subject_id)])
     return replace(
         question,
         requester_id=key_id_of_certificate(request.requester_certificate),
@@ -222,7 +224,7 @@ def _build_decision_question(vault: Vault, step: Step, _own_id: str) -> Question
         caller = _OFFICER
         requester = "The officer"
     else:
-        caller = _REQUESTER
+        caller = REQUESTER
         requester = _describe_requester(decision.requester_certificate)
 
     effect = _DECISION_EFFECTS[decision.purpose].format(keys=format_key_count(facts["key_count"]))

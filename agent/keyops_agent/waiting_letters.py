@@ -12,14 +12,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ke
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from keyops_agent import listings, wording
-from keyops_agent.questions import read_question
-
-#: The first lines of a question say who asks for what, and why.
-_OPENING_LINES = 2
+from keyops_agent.questions import OPENING_LINES, read_question
 
 
 def format_letters(vault: Vault, waiting: Sequence[mailbox.SentLetter]) -> Iterator[str]:
     """Yield a line with each letter's ID and state, followed by indented lines from its question."""
+    covered_ids: set[str] = set()
+    for joint in (sent for sent in waiting if sent.letter.is_joint):
+        covered = mailbox.select_covered(joint.letter, waiting)
+        covered_ids.update(sent.letter_id for sent in (joint, *covered))
+        yield f"{joint.letter_id[:12]}  {mailbox.format_status_line(joint.describe())}. With one code, it answers:"
+        for line in _format_singles(vault, covered):
+            yield f"    {line}"
+    yield from _format_singles(vault, [sent for sent in waiting if sent.letter_id not in covered_ids])
+
+
+def _format_singles(vault: Vault, waiting: Sequence[mailbox.SentLetter]) -> Iterator[str]:
     summaries = [_summarize(vault, sent) for sent in waiting]
     for sent, summary in zip(waiting, summaries):
         yield f"{sent.letter_id[:12]}  {mailbox.format_status_line(sent.describe())}"
@@ -38,10 +46,10 @@ def _summarize(vault: Vault, sent: mailbox.SentLetter) -> list[str]:
 
 def _select_lines(summary: list[str], summaries: Sequence[list[str]]) -> list[str]:
     """Return the opening and deadline of a summary, and where it differs from others with the same opening."""
-    opening = summary[:_OPENING_LINES]
-    similar = [other for other in summaries if other[:_OPENING_LINES] == opening]
+    opening = summary[:OPENING_LINES]
+    similar = [other for other in summaries if other[:OPENING_LINES] == opening]
     differences = []
-    for line in summary[_OPENING_LINES:]:
+    for line in summary[OPENING_LINES:]:
         if line.startswith("Deadline: ") or any(line not in other for other in similar):
             differences.append(line)
     return opening + differences

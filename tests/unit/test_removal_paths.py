@@ -233,7 +233,8 @@ SAFE = {
     },
     "plugin_utils/_tasks/key_compromise.py": {"_finish_report": OWN_FORMAT},
     "plugin_utils/_ansible/run_files.py": {"write": STATE},
-    "plugin_utils/_letters/armour.py": {"write": OWN_NAME},
+    "plugin_utils/_letters/armour.py": {"write_several": OWN_NAME},
+    "plugin_utils/_letters/joint_letters.py": {"JointFiles.keep_only": "letters"},
     "plugin_utils/_tasks/recovery_agents.py": {
         "_Round._destroy_revisions": "shares of a revision that a new quorum has replaced",
         "_Round.store_replies": "letters and replies",

@@ -9,6 +9,7 @@ Each group is a 16-bit value times 11, so a wrong digit or two swapped neighbour
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
@@ -33,6 +34,11 @@ def hash_agent(agent_id: str, signer_id: str) -> str:
     Renewed certificates do not change it.
     """
     return canonical.hash_bytes(f"keyops-agent-code/1 {agent_id} {signer_id}".encode())
+
+
+def hash_requests(request_ids: Iterable[str]) -> str:
+    """Return the digest from which one code for a set of recovery requests is derived. It covers their complete IDs."""
+    return canonical.hash_bytes(" ".join(["keyops-requests-code/1", *sorted(set(request_ids))]).encode())
 
 
 def normalize_code(typed: str) -> str:

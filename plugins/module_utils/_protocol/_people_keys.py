@@ -90,6 +90,8 @@ class HistoryResult(TypedDict):
     #: Empty if there is no request, as in check mode.
     request_id: str
     letter_lines: list[str]
+    #: Whether the request is in joint letters, which ``letter_lines`` then describes.
+    is_joined: bool
     #: Whether the request is new, or lacks approvals. ``error`` then names those.
     awaits_agents: bool
     error: ErrorRow | None

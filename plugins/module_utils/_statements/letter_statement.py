@@ -33,9 +33,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec
     since,
 )
 
+#: The step of a joint letter, which stands for the agent's single letters about several recovery requests.
+JOINT = "approve_several"
 #: By step, the phrase that follows "is asked to" in messages.
 STEPS = {
     "approve": "approve a recovery",
+    JOINT: "approve several recoveries",
     "decide": "approve a decision",
     "unfreeze": "unfreeze a key",
     "prove": "prove that their keys work",
@@ -83,6 +86,7 @@ class Step:
         old_group_id: The ID of the group whose shares the recipient gets. Records may have several groups of one name.
         reason: Why a key is to be unfrozen, or how a recovery request violates the policy.
         recipient_layer: The recipient's ML-KEM certificate in PEM, if the shares of an ML-KEM key need it.
+        request_ids: The recovery requests that the code of a joint letter covers.
     """
 
     name: str
@@ -96,6 +100,7 @@ class Step:
     key_id: DigestOrEmpty = ""
     reason: str = ""
     recipient_layer: str = since(2, "")
+    request_ids: tuple[Digest, ...] = since(3, ())
 
 
 @dataclass(frozen=True)
@@ -116,7 +121,7 @@ class Letter(Document):
     """
 
     FORMAT = "letter"
-    LATEST = 2
+    LATEST = 3
 
     to: Addressee
     step: Step
@@ -126,7 +131,19 @@ class Letter(Document):
 
     def choose_version(self) -> int:
         """Return the oldest format version that can express the step, so that agents need not upgrade for others."""
+        if self.is_joint:
+            return 3
         return 2 if self.step.recipient_layer else 1
+
+    @property
+    def is_joint(self) -> bool:
+        """Whether this letter stands for several single letters, and has no answer of its own."""
+        return self.step.name == JOINT
+
+    def covers(self, single: Letter) -> bool:
+        """Return whether another letter asks the same agent to approve one of this joint letter's requests."""
+        is_listed = single.step.name == "approve" and single.step.subject_id in self.step.request_ids
+        return is_listed and single.to == self.to
 
     def build_file_name(self) -> str:
         """Return the name of a recovery agent's task file, without an extension: agent name, action and short ID."""
@@ -143,7 +160,7 @@ class Letter(Document):
         if self.step.name in ("hand_over", "repair", "take_over") and len(self.step.new_agents) != 1:
             raise FormatError("letter: this step requires exactly one successor")
         if version != self.choose_version():
-            raise FormatError("letter: version 2 requires recipient_layer")
+            raise FormatError(f"letter: version 2 requires recipient_layer, and version 3 is for the step {JOINT}")
 
 
 @dataclass(frozen=True)

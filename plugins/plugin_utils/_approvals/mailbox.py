@@ -83,6 +83,11 @@ def read_last_round(vault: Vault) -> list[SentLetter]:
 
     These are the ones that the playbook ``agents`` listed as open when it last ran, and those of later requests.
     """
+    return [sent for sent in read_listed(vault) if not sent.letter.is_joint]
+
+
+def read_listed(vault: Vault) -> list[SentLetter]:
+    """Return the letters of ``read_last_round``, and the joint letters."""
     _number, letter_ids = _read_latest_letter_list(vault)
     sent_letters = []
     for letter_id in letter_ids:
@@ -95,6 +100,11 @@ def read_last_round(vault: Vault) -> list[SentLetter]:
 def read_outstanding(vault: Vault) -> list[SentLetter]:
     """Return the open letters (task requests to recovery agents) whose task has not been reported as done."""
     return [sent for sent in read_last_round(vault) if sent.state != DONE]
+
+
+def select_covered(joint: Letter, listed: Iterable[SentLetter]) -> list[SentLetter]:
+    """Return the single letters that a joint letter stands for, except those that are done."""
+    return [sent for sent in listed if joint.covers(sent.letter) and sent.state != DONE]
 
 
 def read_letter(vault: Vault, letter_id: str) -> SentLetter | None:

@@ -44,6 +44,8 @@ _BASE64_ALPHABET = f"{string.ascii_letters}{string.digits}+/".encode()
 _NOT_BASE64 = bytes(sorted(set(range(256)) - set(_BASE64_ALPHABET)))
 #: The maximum number of blocks in a file, including copies.
 _BLOCK_LIMIT = 1000
+#: The maximum that is written, which leaves room for a mail's copies.
+_BLOCKS_PER_FILE = 200
 #: How many characters at each end of a damaged block are searched for traces of an intact one.
 _END_SIZE = 200
 #: The start of each block: the SHA-256 digest of the whole compressed message, the part's number, the number of parts.
@@ -85,26 +87,41 @@ def write(kind: str, message: Message, path: str, greeting: str) -> list[str]:
         kind: ``LETTER`` (to an agent) or ``REPLY`` (from an agent).
         greeting: The readable text at the top of each file.
     """
-    packed = _pack(message)
-    offsets = range(0, len(packed), PART_LIMIT)
-    total = len(offsets)
-    message_id = hashlib.sha256(packed).digest()
+    return write_several(kind, [message], path, greeting)
+
+
+def write_several(kind: str, messages: Iterable[Message], path: str, greeting: str) -> list[str]:
+    """Do the same as ``write`` for several messages, which share as few files as the limits allow."""
+    files: list[list[Part]] = [[]]
+    for part in chain.from_iterable(map(_split, messages)):
+        size = sum(len(other.data) for other in (*files[-1], part))
+        if size > PART_LIMIT or len(files[-1]) == _BLOCKS_PER_FILE:
+            files.append([])
+        files[-1].append(part)
 
     file_paths = []
-    for number, offset in enumerate(offsets, start=1):
-        block = _BLOCK_HEADER.pack(message_id, number, total) + packed[offset : offset + PART_LIMIT]
-        block += hashlib.sha256(block).digest()[:_CHECKSUM_SIZE]
-
-        file_path = f"{path}.{number}of{total}.txt" if total > 1 else f"{path}.txt"
-        safe_files.replace(safe_files.NewFile(file_path, _encode_block(kind, block, greeting)))
+    for number, parts in enumerate(files, start=1):
+        file_path = f"{path}.{number}of{len(files)}.txt" if len(files) > 1 else f"{path}.txt"
+        text = b"".join([f"{greeting}\n".encode(), *(_encode_block(kind, part) for part in parts)])
+        safe_files.replace(safe_files.NewFile(file_path, text))
         file_paths.append(file_path)
     return file_paths
 
 
-def _encode_block(kind: str, block: bytes, greeting: str) -> bytes:
-    """Return the text of one file: the greeting, and the block in unpadded base64 between BEGIN and END markers."""
+def _split(message: Message) -> Iterator[Part]:
+    packed = _pack(message)
+    message_id = hashlib.sha256(packed).digest()
+    offsets = range(0, len(packed), PART_LIMIT)
+    for number, offset in enumerate(offsets, start=1):
+        yield Part(message_id, number, len(offsets), packed[offset : offset + PART_LIMIT])
+
+
+def _encode_block(kind: str, part: Part) -> bytes:
+    """Return a part with its checksum, in unpadded base64 between BEGIN and END markers."""
+    block = _BLOCK_HEADER.pack(part.message_id, part.number, part.total) + part.data
+    block += hashlib.sha256(block).digest()[:_CHECKSUM_SIZE]
     text = io.BytesIO()
-    text.write(f"{greeting}\n\n-----BEGIN KEYOPS {kind}-----\n".encode())
+    text.write(f"\n-----BEGIN KEYOPS {kind}-----\n".encode())
     for offset in range(0, len(block), _BYTES_PER_LINE):
         line = base64.b64encode(block[offset : offset + _BYTES_PER_LINE])
         text.write(line.rstrip(b"=") + b"\n")

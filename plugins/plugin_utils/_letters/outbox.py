@@ -24,7 +24,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recover
 from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
     DECLINED,
+    DONE,
     FAILED,
+    JOINT,
     Addressee,
     Letter,
     Step,
@@ -36,6 +38,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import de
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, excerpts
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, LetterScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.joint_letters import JointFiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
@@ -65,6 +68,15 @@ def create_directories(directory: str) -> None:
 
 
 @dataclass(frozen=True)
+class JointLetter:
+    """An agent's joint letter, with the requests that await this agent."""
+
+    agent: str
+    request_ids: set[str]
+    files: list[str]
+
+
+@dataclass(frozen=True)
 class Outbox:
     """The destination of letters to recovery agents. Without a directory, they travel only through the vault server."""
 
@@ -86,36 +98,100 @@ class Outbox:
         """
         existing_ids = self._list_files().keys()
         unreported_ids = self._list_unreported()
-        rows, _replaced_ids = self._write_due(due_letters, optional)
+        listed = mailbox.read_listed(self.vault)
+        rows, _replaced_ids = self._write_due(due_letters, optional, listed)
         for letter_id, row in rows.items():
             row["new"] |= letter_id[:12] in unreported_ids and row["state"] != DECLINED
-        has_new_list = mailbox.publish(self.vault, rows)
+        approvals = {(addressee, step.subject_id) for addressee, step in due_letters if step.name == "approve"}
+        joint_ids = [
+            sent.letter_id
+            for sent in listed
+            if any((sent.letter.to, request_id) in approvals for request_id in sent.letter.step.request_ids)
+        ]
+        has_new_list = mailbox.publish(self.vault, [*rows, *joint_ids])
         self._remove_files(existing_ids - {letter_id[:12] for letter_id in rows})
+        self._write_joint_files(mailbox.read_listed(self.vault) if joint_ids else [])
         self._remove_markers(unreported_ids)
         return list(rows.values()), has_new_list or any(row["new"] for row in rows.values())
 
     def add(self, due_letters: DueLetters) -> tuple[list[Row], bool]:
         """Do the same as ``write``, but leave all other letters open. The next ``write`` reports these as new."""
-        rows, replaced_ids = self._write_due(due_letters, ())
+        rows, replaced_ids = self._write_due(due_letters, (), mailbox.read_listed(self.vault))
         # Before the vault lists the letters: if the run is killed earlier, the next one writes new ones.
         self._mark_unreported([letter_id for letter_id, row in rows.items() if row["new"]])
         has_new_list = mailbox.amend(self.vault, rows, replaced_ids)
         self._remove_files(replaced_ids)
         return list(rows.values()), has_new_list or any(row["new"] for row in rows.values())
 
+    def join(self, request_ids: Collection[str]) -> tuple[list[JointLetter], bool]:
+        """Write a joint letter to each agent with open letters about these requests, in place of earlier ones.
+
+        Returns:
+            The joint letters, and whether anything has changed.
+        """
+        step = Step(JOINT, request_ids=tuple(sorted(request_ids)))
+        listed = mailbox.read_listed(self.vault)
+        earlier = [sent for sent in listed if set(request_ids).intersection(sent.letter.step.request_ids)]
+        reusable = {sent.letter.to: sent.letter for sent in earlier if sent.letter.step == step}
+        created = times.format_time(times.now())
+        joints: dict[str, Letter] = {}
+        for addressee in sorted({sent.letter.to for sent in listed}, key=lambda addressee: addressee.name):
+            joint = reusable.get(addressee) or Letter(addressee, step, created, os.urandom(16).hex(), "")
+            if mailbox.select_covered(joint, listed):
+                joints[joint.compute_id()] = joint
+
+        earlier_ids = {sent.letter_id for sent in earlier}
+        for letter_id in joints.keys() - earlier_ids:
+            self.vault.create({paths.letter(letter_id): joints[letter_id].dump()})
+        changed = mailbox.amend(self.vault, joints, earlier_ids)
+        changed |= self._write_joint_files(mailbox.read_listed(self.vault) if changed else listed)
+        written = []
+        for joint in joints.values():
+            open_ids = {sent.letter.step.subject_id for sent in mailbox.select_covered(joint, listed)}
+            written.append(JointLetter(joint.to.name, open_ids, self._list_joint_files([joint])))
+        return written, changed
+
     def withdraw(self, is_withdrawn: Callable[[Letter], bool]) -> None:
         """Remove the selected letters from the vault's list of open letters, and delete their files."""
-        letter_ids = {sent.letter_id for sent in mailbox.read_last_round(self.vault) if is_withdrawn(sent.letter)}
-        if letter_ids:
-            self._remove_files(letter_ids)
-            mailbox.amend(self.vault, (), letter_ids)
+        listed = mailbox.read_listed(self.vault)
+        letter_ids = {sent.letter_id for sent in listed if is_withdrawn(sent.letter)}
+        if not letter_ids:
+            return
+        self._remove_files(letter_ids)
+        if self.directory and not self.check_mode:
+            kept = [sent.letter for sent in listed if sent.letter_id not in letter_ids]
+            self._joint_files.keep_only(self._list_joint_files(kept))
+        mailbox.amend(self.vault, (), letter_ids)
+
+    @property
+    def _joint_files(self) -> JointFiles:
+        return JointFiles(Path(f"{self.directory}/joint"))
+
+    def _list_joint_files(self, joints: Collection[Letter]) -> list[str]:
+        return self._joint_files.list_files(joints) if self.directory else []
+
+    def _write_joint_files(self, listed: Sequence[SentLetter]) -> bool:
+        """Make the files of joint letters match the open single letters, and return whether any was written."""
+        if not self.directory or self.check_mode:
+            return False
+        joints = [sent.letter for sent in listed if sent.letter.is_joint]
+        existing = self._list_joint_files(joints)
+        single_files = self._list_files()
+        current = []
+        for joint in joints:
+            covered = [single_files.get(sent.letter_id[:12], []) for sent in mailbox.select_covered(joint, listed)]
+            complete = list(filter(_has_all_parts, covered))
+            if complete:
+                current += self._joint_files.write(joint, complete)
+        self._joint_files.keep_only(current)
+        return not set(current).issubset(existing)
 
     def _write_due(
-        self, due_letters: DueLetters, optional: Collection[tuple[Addressee, Step]]
+        self, due_letters: DueLetters, optional: Collection[tuple[Addressee, Step]], listed: Sequence[SentLetter]
     ) -> tuple[dict[str, Row], set[str]]:
         """Write the missing letters. Return the row of each due letter by its ID, and the IDs of replaced letters."""
         existing_files = self._list_files()
-        open_letters = {(sent.letter.to, sent.letter.step): sent for sent in mailbox.read_outstanding(self.vault)}
+        open_letters = {(sent.letter.to, sent.letter.step): sent for sent in listed if sent.state != DONE}
 
         rows: dict[str, Row] = {}
         for addressee, step in sorted(due_letters, key=lambda letter: letter[0].name):
@@ -229,6 +305,9 @@ class Outbox:
             for path in row["files"]:
                 lines.append(f"  {label}: {path}")
 
+        if self.directory:
+            for joint_path in sorted(self._joint_files.directory.glob("*.letter*.txt")):
+                lines.append(f"In place of an agent's letters about one order for people, you can send: {joint_path}")
         if any(row["state"] == DECLINED and row["step"] in ("repair", "reshare") for row in letters):
             lines.append(
                 "If the recipient or the prover has declined, set another in the group (docs/reference/agents.md)."

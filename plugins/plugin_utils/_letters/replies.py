@@ -14,6 +14,7 @@ import os
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from functools import lru_cache, partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     FileError,
@@ -70,10 +71,11 @@ def walk_inbox(vault: Vault, inbox: str, rejected: dict[str, str]) -> Iterator[R
         except (FormatError, FileError) as error:
             rejected[path] = str(error)
 
-    # The files are read again, so that only one reply at a time is in memory.
+    # The files are read again, so that only one at a time is in memory. It may have many replies.
+    read_parts = lru_cache(maxsize=1)(partial(armour.read_parts, armour.REPLY))
     for message_id, files in files_by_message.items():
         try:
-            yield _verify_reply(vault, tuple(files), _read_message(files, message_id))
+            yield _verify_reply(vault, tuple(files), _read_message(map(read_parts, files), message_id))
         except (FormatError, FileError, RecoveryError) as error:
             for path in files:
                 rejected[path] = str(error)
@@ -92,11 +94,11 @@ def _read_message_ids(path: str) -> list[bytes]:
     return list(dict.fromkeys(message_ids))
 
 
-def _read_message(files: list[str], message_id: bytes) -> Message:
+def _read_message(files: Iterable[list[armour.Part]], message_id: bytes) -> Message:
     """Reassemble the reply with this ID from its parts in these files."""
     parts: list[armour.Part] = []
-    for path in files:
-        parts.extend(part for part in armour.read_parts(armour.REPLY, path) if part.message_id == message_id)
+    for file_parts in files:
+        parts.extend(part for part in file_parts if part.message_id == message_id)
     return armour.join_parts(parts)
 
 
@@ -125,8 +127,11 @@ def _verify_reply(vault: Vault, files: tuple[str, ...], message: Message) -> Rep
 
 def is_duplicate(vault: Vault, reply: Reply) -> bool:
     """Return whether the vault already has this reply of a recovery agent, or another that completed the same task."""
-    if reply.sent.state == DONE:
-        return True
+    return reply.sent.state == DONE or is_stored(vault, reply)
+
+
+def is_stored(vault: Vault, reply: Reply) -> bool:
+    """Return whether the vault has exactly this reply."""
     return reply.message.header in mailbox.read_answers(vault, reply.sent.letter)
 
 

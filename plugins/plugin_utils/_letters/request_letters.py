@@ -73,7 +73,7 @@ class RequestLetters:
     @classmethod
     def open(cls, vault: Vault, request_id: str, letters_dir: str | None, check_mode: bool) -> RequestLetters:
         """Return the letters of a request, with their files in ``letters_dir`` or else in the default directory."""
-        directory = outbox.choose_directory(vault, letters_dir) if vault.address.startswith("sqlite ") else None
+        directory = _choose_directory(vault, letters_dir)
         return cls(PredictedVault.of(vault) if check_mode else vault, request_id, directory, check_mode)
 
     def write(self) -> Dispatch:
@@ -91,15 +91,8 @@ class RequestLetters:
 
         if not rows:
             return Dispatch(lines=["Enough agents have approved."])
-        if self.check_mode:
-            return Dispatch(changed, ["(check mode) No letter was written."])
-        if not self.directory:
-            names = ", ".join(row["agent"] for row in rows)
-            lines = [f"{names} can answer on the vault server with: keyops-agent answer"]
-            return Dispatch(changed, [*lines, "For letters in files, run the playbook agents."])
-
-        lines = [escape_controls(f"Send to {row['agent']}: {', '.join(row['files'])}") for row in rows]
-        return Dispatch(changed, [*lines, f"Save the replies in {self.directory}/inbox."])
+        files = [(row["agent"], row["files"]) for row in rows]
+        return Dispatch(changed, _describe_sending(files, self.directory, self.check_mode))
 
     def _find_due_letters(self) -> DueLetters | None:
         """Return the letters to the agents who have yet to approve; None if they are too few for one of the keys."""
@@ -153,7 +146,7 @@ class RequestLetters:
         for reply in replies.walk_inbox(self.vault, inbox, rejected):
             if self._is_own(reply.sent.letter):
                 own_replies.append(reply)
-            else:
+            elif not replies.is_stored(self.vault, reply):  # the replies to a joint letter share a file
                 kept_files.update(reply.files)
 
         objections = _find_objections(self.vault, own_replies)
@@ -189,14 +182,46 @@ class RequestLetters:
     def withdraw(self) -> list[str]:
         """Withdraw the letters of this request, which is complete, and return warnings."""
         try:
-            outbox.Outbox(self.vault, self.directory, self.check_mode).withdraw(self._is_own)
+            outbox.Outbox(self.vault, self.directory, self.check_mode).withdraw(self._names_request)
         except (FileError, VaultError) as error:
             remedy = offer("The playbook agents withdraws them", "run", playbook="agents")
             return [f"the letters of this request are still open: {error}. {remedy}"]
         return []
 
+    def _names_request(self, letter: Letter) -> bool:
+        return self._is_own(letter) or self.request_id in letter.step.request_ids
+
     def _is_own(self, letter: Letter) -> bool:
         return letter.step.name == "approve" and letter.step.subject_id == self.request_id
+
+
+def write_joint(
+    vault: Vault, request_ids: Sequence[str], letters_dir: str | None, check_mode: bool
+) -> tuple[Dispatch, set[str]]:
+    """Write each agent one letter for these requests, and also return the IDs of those that are in any such letter."""
+    directory = _choose_directory(vault, letters_dir)
+    target = outbox.Outbox(PredictedVault.of(vault) if check_mode else vault, directory, check_mode)
+    joints, changed = target.join(request_ids)
+    lines = _describe_sending([(joint.agent, joint.files) for joint in joints], directory, check_mode)
+    location = f" in {directory}/outbox" if directory else ""
+    lines.append(f"A keyops-agent before 1.5.0 needs the single letters{location}, with each request ID as its code.")
+    return Dispatch(changed, lines), {request_id for joint in joints for request_id in joint.request_ids}
+
+
+def _choose_directory(vault: Vault, letters_dir: str | None) -> str | None:
+    return outbox.choose_directory(vault, letters_dir) if vault.address.startswith("sqlite ") else None
+
+
+def _describe_sending(letters: Sequence[tuple[str, list[str]]], directory: str | None, check_mode: bool) -> list[str]:
+    """Return instructions for the operator. Each letter is given by its agent's name and its files."""
+    if check_mode:
+        return ["(check mode) No letter was written."]
+    if not directory:
+        names = ", ".join(name for name, _files in letters)
+        lines = [f"{names} can answer on the vault server with: keyops-agent answer"]
+        return [*lines, "For letters in files, run the playbook agents."]
+    lines = [escape_controls(f"Send to {name}: {', '.join(files)}") for name, files in letters]
+    return [*lines, f"Save the replies in {directory}/inbox."]
 
 
 def _list_awaited(revisions: Iterable[Record], poll: Poll, absent_ids: set[str]) -> list[RecordedAgent] | None:

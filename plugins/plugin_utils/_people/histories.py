@@ -210,18 +210,31 @@ class Histories:
 
 def read_results(run: PeopleRun, results: Sequence[protocol.HistoryResult]) -> None:
     """Report the failed requests and recoveries, and what the agents need for the others."""
+    waiting = []
     for result in results:
         if result["error"] and not result["awaits_agents"]:
             run.record_problem(result["person"], result["error"])
         elif not result["request_id"]:
             run.record_event("Recovery requested", [result["person"]])
         elif result["awaits_agents"]:
-            run.progress["instructions"] += _describe_single(result)
-            if result["error"]:
-                run.progress["instructions"].append(result["error"]["message"])
+            waiting.append(result)
+
+    lines = run.progress["instructions"]
+    for result in waiting:
+        lines += _describe_request(result)
+        if result["error"]:
+            lines.append(result["error"]["message"])
+    joined = [result for result in waiting if result["is_joined"]]
+    if joined:
+        # Only the station's own requests count. A list from the vault could include an attacker's.
+        code = spoken_code.format_code(spoken_code.hash_requests(result["request_id"] for result in waiting))
+        lines.append(f"For all {len(waiting)} requests, tell the agents the key owners and the code {code}")
+        lines += joined[0]["letter_lines"]
 
 
-def _describe_single(result: protocol.HistoryResult) -> list[str]:
+def _describe_request(result: protocol.HistoryResult) -> list[str]:
+    if result["is_joined"]:
+        return [f"For {result['person']}, the key owner is {result['key_owner']}. Request ID: {result['request_id']}"]
     code = spoken_code.format_code(result["request_id"])
     return [
         f"For {result['person']}, tell the agents the key owner {result['key_owner']} and the code {code}",

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
@@ -154,16 +154,25 @@ def _list_next_steps(run: PeopleRun, totals: protocol.Totals) -> Iterator[str]:
             f"after the import, have {join_first(after_loss, _MAX_NAMED_PEOPLE)} {step}. Until then, mail programs may "
             "still encrypt to the lost key."
         )
+    yield from _list_repetitions(run)
+
+
+def _list_repetitions(run: PeopleRun) -> Iterator[str]:
+    """Yield one command for all unfinished histories that were ordered with the same reason."""
+    ids_by_reason: dict[str, dict[Cause, list[str]]] = {}
+    unrequested = set()
     for person, delivery in run.list_deliveries():
         if delivery.is_history and delivery.is_in_progress:
-            purpose = "once the agents have approved" if delivery.keys else "to ask the agents for the old keys"
-            yield f"{purpose}, run: {_format_repetition(run, person)}"
+            order = [order for order in person.orders if order.kind in FOR_DEVICES][-1]
+            ids_by_reason.setdefault(order.reason, {}).setdefault(order.kind, []).append(person.id)
+            if not delivery.keys:
+                unrequested.add(order.reason)
+    for reason, ids_by_kind in ids_by_reason.items():
+        purpose = "to ask the agents for the old keys" if reason in unrequested else "once the agents have approved"
+        yield f"{purpose}, run: {_format_repetition(run, ids_by_kind, reason)}"
 
 
-def _format_repetition(run: PeopleRun, person: Person) -> str:
-    order = [order for order in person.orders if order.kind in FOR_DEVICES][-1]
-    variables = [
-        format_variable(orders.get_variable(order.kind), person.id),
-        format_variable("keyops_reason", order.reason),
-    ]
+def _format_repetition(run: PeopleRun, ids_by_kind: Mapping[Cause, list[str]], reason: str) -> str:
+    variables = [format_variable(orders.get_variable(kind), ",".join(ids)) for kind, ids in ids_by_kind.items()]
+    variables.append(format_variable("keyops_reason", reason))
     return format_command(run.host.inventory, "people", *variables)

@@ -10,12 +10,15 @@ import re
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import QuorumNotReached
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import (
     HistoryRequest,
     HistoryResult,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import request_letters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
 
 #: By option of recovery_request.
@@ -48,7 +51,32 @@ def request_or_recover(run: Run, histories: Sequence[HistoryRequest]) -> list[Hi
             destination = {"request_id": request["request_id"], "into": {"folder": history["folder"]}}
             recovery = run.call("key_recovery", {**destination, **letters}, "restorer", _COMMON)
         results.append(_build_result(history, request, recovery))
+
+    waiting = [result for result in results if result["awaits_agents"] and result["request_id"]]
+    if len({result["person"] for result in waiting}) > 1:
+        _join_letters(run, waiting, {**letters, "into": {"folder": histories[0]["folder"]}})
     return results
+
+
+def _join_letters(run: Run, waiting: Sequence[HistoryResult], options: Mapping[str, object]) -> None:
+    """Write the joint letters, and note them in the results. After an error, the single letters still serve."""
+    request_ids = [result["request_id"] for result in waiting]
+
+    def write(task: ControllerTask[key_recovery.Options]) -> TaskResult:
+        dispatch, joined_ids = request_letters.write_joint(
+            task.vault, request_ids, task.params["letters_dir"], task.check_mode
+        )
+        return {"changed": dispatch.changed, "lines": dispatch.lines, "joined": sorted(joined_ids)}
+
+    # The module only supplies its vault and its directory for letters.
+    written = run.call("key_recovery", {**options, "request_id": request_ids[0]}, "restorer", _COMMON, entry=write)
+    if written.get("failed"):
+        run.warn(f"the agents get one letter for each request, because no joint letter was written: {written['msg']}")
+        return
+    for result in waiting:
+        if result["request_id"] in written["joined"]:
+            result["is_joined"] = True
+            result["letter_lines"] = written["lines"]
 
 
 def _build_result(history: HistoryRequest, request: TaskResult, recovery: TaskResult | None) -> HistoryResult:
@@ -61,6 +89,7 @@ def _build_result(history: HistoryRequest, request: TaskResult, recovery: TaskRe
         key_owner=history["key_owner"],
         request_id=request.get("request_id") or "",
         letter_lines=request.get("letter_lines", []),
+        is_joined=False,
         awaits_agents=error["class"] == QuorumNotReached.__name__ if error else recovery is None,
         error=error,
     )

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 from luks import archived_disks
 from plays import story
 from plays.local_play import CHECKOUT
@@ -24,6 +25,8 @@ from vaults.privileges import run_role
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from keyops_agent import cli
+from keyops_agent.directory import read as read_directory
 
 DUTIES = ("archiver", "restorer", "auditor")
 
@@ -139,3 +142,32 @@ def check_release_of_disk_key(team: Team) -> None:
     team.cluster.root("PUT", path, {"policy": re.sub(r'path "\S+/(requests|approvals)/\S+" {[^}]+}', "", policy)})
     with pytest.raises(VaultForbidden, match="run the playbook vault again"):
         find_released()
+
+
+@pytest.mark.full
+def test_agents_answer_an_order_for_several_people_on_the_server(team: Team) -> None:
+    ca = team.directory / "ca"
+    create_ca = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=CA -days 900"
+    create_ca += " -addext keyUsage=critical,keyCertSign,cRLSign -keyout ca.key -out ca.pem"
+    subprocess.run(create_ca.split(), cwd=team.directory, check=True, capture_output=True)
+    (team.directory / "staff.csv").write_text("id,name,email\n1,Ada Berg,ada@example.com\n2,Bob Cole,bob@example.com\n")
+    variables = {
+        "keyops_people": str(team.directory / "staff.csv"),
+        "keyops_people_keys": [{"purpose": "smime_encryption", "algorithm": "ec-p256"}],
+        "keyops_people_plaintext_pages": True,
+        "keyops_issuer": {"authority": {"key": f"{ca}.key", "certificate": f"{ca}.pem", "days": 365}},
+        "keyops_people_new_device": "1,2",
+        "keyops_reason": "laptops",
+    }
+    (code,) = set(re.findall(r"(?:\d{6} ){7}\d{6}", team.run("archiver restorer", "people", **variables)))
+
+    for agent in team.scene.agents:
+        agent_id, _signer_id = read_directory(agent.folder).key_ids
+        login = {**team.root, "token": log_in(team.cluster, f"keyops-agent-{agent_id}")}
+        (agent.folder / "vault.yml").write_text(json.dumps({"keyops_vault": login}))
+        command = ["answer", "--dir", str(agent.folder)]
+        (letter_id,) = re.findall(r"(?m)^[0-9a-f]{12}", CliRunner().invoke(cli.main, command).output)
+        answered = CliRunner().invoke(cli.main, [*command, letter_id], f"{code}\n")
+        assert answered.exit_code == 0, answered.output
+
+    assert "New file with all decryption keys (2)" in team.run("archiver restorer", "people", **variables)

@@ -17,14 +17,11 @@ _PART_TRAILER = 8
 
 
 def unpack(content: bytes) -> bytes:
-    """Return the message in the file of a letter or reply, or nothing for any other file."""
-    armoured = _ARMOUR.search(content)
-    if not armoured:
-        return b""
-    part = base64.b64decode(armoured[1] + b"==")
-    return gzip.decompress(part[_PART_HEADER:-_PART_TRAILER])
+    """Return the messages in the file of a letter or reply, or nothing for any other file."""
+    parts = [base64.b64decode(text + b"==") for text in _ARMOUR.findall(content)]
+    return b"".join(gzip.decompress(part[_PART_HEADER:-_PART_TRAILER]) for part in parts)
 
 
-def read_subject(content: bytes) -> str:
-    """Return the ID of the request or decision that a letter is about."""
-    return re.search(rb'"subject_id":"(\w*)"', unpack(content))[1].decode()
+def read_subjects(content: bytes) -> list[str]:
+    """Return the IDs of the requests or the decision that a letter is about."""
+    return [subject.decode() for subject in re.findall(rb'"subject_id":"(\w*)"', unpack(content))]

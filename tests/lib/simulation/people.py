@@ -189,10 +189,10 @@ class Office:
         """Return today's agents as the product was told: those in the inventory who are not reported as lost."""
         return [self.agents[name] for name in (*self.members, *self.escrow_members) if name not in self.lost]
 
-    def list_waiting_letters(self) -> list[tuple[Agent, Path]]:
-        """Return the letters in the officer's outbox whose addressees can answer."""
+    def list_waiting_letters(self, directory: str = "outbox") -> list[tuple[Agent, Path]]:
+        """Return the letters in the officer's outbox, or in ``joint``, whose addressees can answer."""
         waiting = []
-        for path in sorted(self.outbox.glob("[a-z]*")):
+        for path in sorted(self.outbox.with_name(directory).glob("[a-z]*")):
             agent = self.agents[path.name.split("-")[0]]
             if agent.has_keys:
                 waiting.append((agent, path))
@@ -215,7 +215,7 @@ class Office:
         if declines:
             arguments += ["--decline", "I doubt it"]
         else:
-            self.approvals.add((agent.name, letters.read_subject(copy.read_bytes())))
+            self.approvals.update((agent.name, subject) for subject in letters.read_subjects(copy.read_bytes()))
         with mock.patch.object(dialogue, "require_code"):  # the telephone call
             CliRunner().invoke(cli.main, arguments, catch_exceptions=False)
         for reply in desk.glob("*.reply*"):

@@ -18,13 +18,20 @@ from simulation.steps.staff import choose_employee, choose_manner, choose_night,
 
 def place_order(simulation: Simulation, employee: Employee, kind: str) -> Run:
     """Note a new order, and return the run that starts and continues it."""
+    return place_joint_order(simulation, [employee], kind)
+
+
+def place_joint_order(simulation: Simulation, employees: list[Employee], kind: str) -> Run:
+    """Do the same for several people, with one reason."""
     simulation.settle()
-    earlier: set[str] = set()
-    for parcel in deliveries.list_parcels(simulation.state, employee):
-        earlier.update(parcel.keys if parcel.is_taken else ())
-    order = Order(kind, get_staff(simulation).invent_word("ticket "), frozenset(earlier))
-    employee.orders.append(order)
-    return _build_run(employee, order)
+    reason = get_staff(simulation).invent_word("ticket ")
+    for employee in employees:
+        earlier: set[str] = set()
+        for parcel in deliveries.list_parcels(simulation.state, employee):
+            earlier.update(parcel.keys if parcel.is_taken else ())
+        employee.orders.append(Order(kind, reason, frozenset(earlier)))
+    names = ",".join(employee.id for employee in employees)
+    return Run("people", {f"keyops_people_{kind}": names, "keyops_reason": reason})
 
 
 def _build_run(employee: Employee, order: Order) -> Run:
@@ -72,6 +79,22 @@ def lost_device(simulation: Simulation, choices: Choices) -> None:
 def add_device(simulation: Simulation, choices: Choices) -> None:
     """Order signing keys and the history for a further device."""
     _order(simulation, choices, ADD_DEVICE)
+
+
+@step("staff", weight=1)
+def new_devices(simulation: Simulation, choices: Choices) -> None:
+    """Order new devices for two people at once. The agents answer their joint letters."""
+    supplied = _list_supplied(simulation)
+    first = choose_employee(choices, supplied if len(supplied) > 1 else [])
+    second = next(employee for employee in supplied if employee is not first)
+    manner = choose_manner(simulation, choices)
+
+    run = place_joint_order(simulation, [first, second], NEW_DEVICE)
+    simulation.run(run, manner)
+    office = simulation.world.office
+    for agent, letter in office.list_waiting_letters("joint"):
+        office.answer(agent, letter)
+    simulation.run(run)
 
 
 @step("staff", weight=4)

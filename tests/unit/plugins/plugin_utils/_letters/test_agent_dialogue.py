@@ -138,7 +138,7 @@ def test_the_requester_is_refused_early(firm, post):
     own = {"signing_key": str(folder / "signing.key"), "signing_certificate": str(folder / "signing.pem")}
     firm.scene.ask(firm.scene.machine("new"), [firm.key_ids["mail1"]], owner="owner", **own)
     anna = directory.read(folder)
-    letter, _carried = answering.read_letter(post.letter_for("ben"), {})  # the officer writes none to a requester
+    letter = answering.read_letter(post.letter_for("ben")).letter  # the officer writes none to a requester
     letter = replace(letter, to=replace(letter.to, name="anna", agent_id=anna.key_ids[0], signer_id=anna.key_ids[1]))
     with open_vault({"path": str(firm.path)}) as vault, pytest.raises(RequesterApproves, match="another agent must"):
         prechecks.require_answerable(anna, vault, letter, questions.read_question(vault, letter), may_allow_file=False)
