@@ -35,6 +35,9 @@ options:
     description: The variable C(keyops_people_plaintext_pages).
     type: bool
     default: false
+  profile:
+    description: The variable C(keyops_people_profile).
+    type: raw
   page_text:
     description: The variable C(keyops_people_page_text).
     type: raw
@@ -147,6 +150,10 @@ problem:
   description: The C(msg) and C(error_class) with which the role fails at its end.
   returned: if a person has a problem
   type: dict
+needs_roots:
+  description: The deliveries wait until the declared CAs in O(trusted_roots) are read.
+  returned: if they do
+  type: bool
 to_certify:
   description: The CSRs that the role P(keyops.lifecycle.certify#role) must submit.
   returned: if there are any
@@ -181,6 +188,7 @@ ARGUMENT_SPEC = {
     "issuer": _options.DECLARED_KEYS["issuer"],
     "passwords_to": {"type": "str", "no_log": False},
     "plaintext_pages": {"type": "bool", "default": False},
+    "profile": {"type": "raw"},
     "page_text": {"type": "raw"},
     "trusted_roots": {"type": "raw"},
     "directory": {"type": "path"},

@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Write the PKCS#12 file and the page of a delivery into its working directory.
+"""Write the PKCS#12 files and the page of a delivery into its working directory.
 
 The password exists only in this process and on the page. A package that has been released is never written again.
 """
@@ -42,14 +42,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usa
 _WINDOWS_PROVIDER = "Microsoft Software Key Storage Provider"
 _UNKNOWN_ROOT = (
     "the page has no fingerprint of the root, so the help desk must supply it unless devices already trust that root. "
-    "For later pages, list its certificate in keyops_trusted_roots"
+    "For later pages, list its certificate file in keyops_trusted_roots"
 )
 _MAX_NAME_LENGTH = 64
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """The digest of a package's file, and whether this call has written it."""
+    """The digest of a package's first file, and whether this call has written it."""
 
     digest: str
     was_written: bool = False
@@ -77,19 +77,21 @@ def pack(package: Package, recipient: bytes | None, work: WorkDirectory, state_d
     if any(not key_certificates.is_self_issued(key.certificates[0].der) for key in without_root):
         warnings.append(_UNKNOWN_ROOT)
     password = passwords.generate()
-    file = _encode_file(keys, package["page"]["name"], password, profile)
+    groups = [[key] for key in keys] if len(package["page"]["file_names"]) > 1 else [keys]
+    files = [_encode_file(group, package["page"]["name"], password, profile) for group in groups]
     page = _protect_page(pages.render(package["page"], keys, password), recipient)
 
-    stored = work.write_package(file, page)
-    summary = pkcs12_summary.read(stored, password)
-    if stored != file or {key.key_id for key in summary.keys} != {item["key_id"] for item in package["keys"]}:
-        raise FileError(f"{work.path}: the file does not read back as it was written; check the disk, and run again")
+    for group, file, stored in zip(groups, files, work.write_package(files, page)):
+        stored_ids = {key.key_id for key in pkcs12_summary.read(stored, password).keys}
+        if stored != file or stored_ids != {key.key.facts.key_id for key in group}:
+            raise FileError(f"{work.path}: a file does not read back as it was written; check the disk, and run again")
 
-    digest = canonical.hash_bytes(stored)
+    digests = [canonical.hash_bytes(file) for file in files]
     # The paths of an interrupted release are kept, so that what it has staged is found and deleted.
-    file_path, page_path = (record.file, record.page) if record else ("", "")
-    work.write_record(Record(request, digest, canonical.hash_bytes(page), file_path, page_path))
-    return Outcome(digest, was_written=True, warnings=warnings)
+    file_paths, page_path = (record.files, record.page) if record else ([], "")
+    record = Record(request, digests, canonical.hash_bytes(page), file_paths, page_path)
+    work.write_record(record)
+    return Outcome(record.digest, was_written=True, warnings=warnings)
 
 
 def _hash_request(package: Package, recipient: bytes | None) -> str:

@@ -1,12 +1,12 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Hand over the file and the page of a delivery exactly once, although either may be taken at any time.
+"""Hand over the files and the page of a delivery exactly once, although each may be taken at any time.
 
-1. The record gets the two paths.
-2. Both are copied to hidden names in the directories of those paths, which may be on another file system.
+1. The record gets their paths.
+2. All are copied to hidden names in the directories of those paths, which may be on another file system.
 3. The record says that they are released. From then on nothing is copied.
-4. The page and then the file are renamed. A hidden name that is gone thus shows that its file was handed over.
+4. The page and then the files are renamed. A hidden name that is gone thus shows that its file was handed over.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_dire
     RESEND,
     Record,
     WorkDirectory,
+    add_number,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import FILES, PAGES, Release
 
@@ -42,16 +43,16 @@ def release(layout: Layout, request: Release) -> bool:
     if record is None:
         raise StateError(f"{work.path}: no file has been written there; {RESEND}")
     if not record.is_released:
-        _stage(layout, work, record, request)
-    elif (record.file, record.page) != (request["file"], request["page"]):
+        record = _stage(layout, work, record, request)
+    elif (record.files, record.page) != (request["files"], request["page"]):
         raise StateError(
-            f"{work.path}: its file has already been released as {record.file}; take it there, or {RESEND}"
+            f"{work.path}: it has already been released as {' and '.join(record.files)}; take it there, or {RESEND}"
         )
 
-    was_removed = work.remove_package()
-    page_was_named = _give_name(request["page"], work.token)
-    file_was_named = _give_name(request["file"], work.token)
-    return was_removed or page_was_named or file_was_named
+    changed = work.remove_package()
+    for path, staged in _locate_staged(record, work.token).items():
+        changed |= _give_name(path, staged)
+    return changed
 
 
 def withdraw(layout: Layout, path: str) -> bool:
@@ -82,11 +83,11 @@ def clear(layout: Layout, token: str) -> bool:
     return True
 
 
-def _stage(layout: Layout, work: WorkDirectory, record: Record, request: Release) -> None:
-    """Copy the file and the page to their hidden names, and record that they are released."""
-    file_path = request["file"]
+def _stage(layout: Layout, work: WorkDirectory, record: Record, request: Release) -> Record:
+    """Copy the files and the page to their hidden names, and store and return the record that they are released."""
+    file_paths = request["files"]
     page_path = request["page"]
-    for subdirectory, path in ((FILES, file_path), (PAGES, page_path)):
+    for subdirectory, path in [*((FILES, file_path) for file_path in file_paths), (PAGES, page_path)]:
         if path != layout.locate(subdirectory, os.path.basename(path)):
             raise StateError(
                 f"{path} is not in {layout.directory}/{subdirectory}; run once more with the former "
@@ -95,28 +96,30 @@ def _stage(layout: Layout, work: WorkDirectory, record: Record, request: Release
         if layout.is_waiting(path):
             raise _explain_occupied(path)
     package = work.read_package(record)
-    if package is None:
+    if package is None or len(set(file_paths)) != len(record.digests):
         raise StateError(f"{work.path}: its file or page was changed or removed; {RESEND}")
 
-    if (record.file, record.page) != (file_path, page_path):
+    if (record.files, record.page) != (file_paths, page_path):
         _remove_staged(layout, record, work.token)
-        record = replace(record, file=file_path, page=page_path)
+        record = replace(record, files=file_paths, page=page_path)
         work.write_record(record)
-    delivery_receipts.write(layout, work.path, file_path)
+    delivery_receipts.write(layout, work.path, file_paths[0])
     copies = []
-    for path, content in zip((file_path, page_path), package):
-        copies.append(NewFile(_locate_staged(path, work.token), content, choose_mode(os.path.dirname(path))))
+    for staged, content in zip(_locate_staged(record, work.token).values(), package):
+        copies.append(NewFile(staged, content, choose_mode(os.path.dirname(staged))))
     safe_files.replace_all(copies)
-    work.write_record(replace(record, is_released=True))
+    record = replace(record, is_released=True)
+    work.write_record(record)
+    return record
 
 
-def _give_name(path: str, token: str) -> bool:
+def _give_name(path: str, staged: str) -> bool:
     """Rename a staged file to its path, and return False if that was done before.
 
     A link would refuse an existing name by itself, but a kill before the hidden name is removed would repeat it.
     """
     parent, name = os.path.split(path)
-    staged_name = os.path.basename(_locate_staged(path, token))
+    staged_name = os.path.basename(staged)
     with safe_directories.open_directory(parent, for_writing=True) as directory:
         file_locks.lock_directories([directory])
         if not exists_in(directory, staged_name, path):
@@ -133,15 +136,18 @@ def _give_name(path: str, token: str) -> bool:
 
 def _remove_staged(layout: Layout, record: Record, token: str) -> None:
     """Delete the hidden copies that an interrupted release has left."""
-    for path in filter(None, (record.file, record.page)):
-        staged = _locate_staged(path, token)
+    for path, staged in _locate_staged(record, token).items():
         if layout.is_waiting(staged):
             safe_files.remove(staged)
         safe_files.remove_abandoned_files(os.path.dirname(path))
 
 
-def _locate_staged(path: str, token: str) -> str:
-    return os.path.join(os.path.dirname(path), f".{token}.staged")
+def _locate_staged(record: Record, token: str) -> dict[str, str]:
+    """Return the hidden path for each path of a record, the page's first."""
+    stems = {record.page: token} if record.page else {}
+    for index, path in enumerate(record.files):
+        stems[path] = add_number(token, index)
+    return {path: os.path.join(os.path.dirname(path), f".{stem}.staged") for path, stem in stems.items()}
 
 
 def _explain_occupied(path: str) -> FileError:

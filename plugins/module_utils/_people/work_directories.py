@@ -1,9 +1,9 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The working directory of a delivery: its key files, and in ``package/`` its file, its page and a record of both.
+"""The working directory of a delivery: its key files, and in ``package/`` its files, its page and their record.
 
-The record is written after the file and the page, and has their digests, so a half-written package counts as none.
+The record is written after the files and the page, and has their digests, so a half-written package counts as none.
 They are in a subdirectory because a PKCS#12 file in a key's directory would be usage evidence that cannot be read.
 """
 
@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
@@ -28,8 +29,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import list_names
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Work
 
-_FORMAT = "keyops-people-package/1"
-_FIELDS = {"request": str, "digest": str, "page_digest": str, "file": str, "page": str, "is_released": bool}
+_FORMAT = "keyops-people-package/2"
+_FIELDS = {"request": str, "digests": list, "page_digest": str, "files": list, "page": str, "is_released": bool}
+_FORMAT_V1 = "keyops-people-package/1"
+_FIELDS_V1 = {"request": str, "digest": str, "page_digest": str, "file": str, "page": str, "is_released": bool}
 RESEND = "order new keys for the person with keyops_people_resend"
 
 
@@ -39,17 +42,22 @@ class Record:
 
     Attributes:
         request: A digest of the keys, recipient, profile and page for which it was written.
-        digest: The SHA-256 digest of the PKCS#12 file; likewise ``page_digest``.
-        file: The path to which the file is released, once that is chosen; likewise ``page``.
-        is_released: Whether both are staged in the directories of those paths, or have been given their names.
+        digests: The SHA-256 digest of each PKCS#12 file; likewise ``page_digest``.
+        files: The paths to which the files are released, once those are chosen; likewise ``page``.
+        is_released: Whether all are staged in the directories of those paths, or have been given their names.
     """
 
     request: str
-    digest: str
+    digests: list[str]
     page_digest: str
-    file: str = ""
-    page: str = ""
+    files: list[str]
+    page: str
     is_released: bool = False
+
+    @property
+    def digest(self) -> str:
+        """The first file's digest. It identifies the package, whose files are only ever written together."""
+        return self.digests[0]
 
 
 class WorkDirectory:
@@ -60,7 +68,6 @@ class WorkDirectory:
         self.token = os.path.basename(path)
         self._package = os.path.join(path, "package")
         self._record = os.path.join(self._package, "record.json")
-        self._file = os.path.join(self._package, "file.p12")
         self._page = os.path.join(self._package, "page")
 
     def list_key_files(self) -> list[str]:
@@ -77,38 +84,42 @@ class WorkDirectory:
         if existing is None:
             return None
         try:
-            members = canonical.load_object(existing.content, _FORMAT, _FIELDS)
+            return _parse_record(existing.content)
         except FormatError as error:
             raise StateError(f"{self._record}: it is damaged ({error}); {RESEND}") from error
-        del members["format"]
-        return Record(**members)
 
     def write_record(self, record: Record) -> None:
         """Store the record of the package."""
         safe_files.replace(NewFile(self._record, canonical.dumps({"format": _FORMAT, **asdict(record)})))
 
-    def write_package(self, file: bytes, page: bytes) -> bytes:
-        """Store a file and its page, and return the file as it is read back. They count once they have a record."""
+    def write_package(self, files: Sequence[bytes], page: bytes) -> list[bytes]:
+        """Store files and their page, and return the files as they are read back. They count once they are recorded."""
         safe_files.create_private_directory(self._package)
-        safe_files.replace_all([NewFile(self._file, file), NewFile(self._page, page)])
-        return safe_files.read_file(self._file)
+        self.remove_package()  # an earlier one may have had more files
+        paths = self._locate_files(len(files))
+        safe_files.replace_all([*map(NewFile, paths, files), NewFile(self._page, page)])
+        return [safe_files.read_file(path) for path in paths]
 
-    def read_package(self, record: Record) -> tuple[bytes, bytes] | None:
-        """Return the file and the page, or None unless both are as recorded."""
-        file = safe_files.read_existing(self._file)
-        page = safe_files.read_existing(self._page)
-        if file is None or canonical.hash_bytes(file.content) != record.digest:
-            return None
-        if page is None or canonical.hash_bytes(page.content) != record.page_digest:
-            return None
-        return file.content, page.content
+    def read_package(self, record: Record) -> list[bytes] | None:
+        """Return the page and then the files, or None unless all are as recorded."""
+        paths = [self._page, *self._locate_files(len(record.digests))]
+        contents = []
+        for path, digest in zip(paths, [record.page_digest, *record.digests]):
+            existing = safe_files.read_existing(path)
+            if existing is None or canonical.hash_bytes(existing.content) != digest:
+                return None
+            contents.append(existing.content)
+        return contents
 
     def remove_package(self) -> bool:
-        """Remove the file and the page but not their record, and return whether there was either."""
-        paths = [path for path in (self._file, self._page) if os.path.lexists(path)]
-        for path in paths:
-            safe_files.remove(path)
-        return bool(paths)
+        """Remove the files and the page but not their record, and return whether there was any."""
+        names = [name for name in list_names(self._package) if name == "page" or name.endswith(".p12")]
+        for name in names:
+            safe_files.remove(os.path.join(self._package, name))
+        return bool(names)
+
+    def _locate_files(self, count: int) -> list[str]:
+        return [os.path.join(self._package, f"{add_number('file', index)}.p12") for index in range(count)]
 
     def describe(self) -> Work:
         """Return the state of the directory. A package whose record is unreadable counts as released."""
@@ -141,6 +152,27 @@ class WorkDirectory:
             shutil.rmtree(self.path)
         except OSError as error:
             raise safe_directories.explain_error(error, self.path) from error
+
+
+def add_number(stem: str, index: int) -> str:
+    """Return the stem of the name of a package's file. The first has no number."""
+    return f"{stem}-{index + 1}" if index else stem
+
+
+def _parse_record(content: bytes) -> Record:
+    """Return a record of either version, or raise FormatError."""
+    loaded = canonical.loads(content)
+    if isinstance(loaded, dict) and loaded.get("format") == _FORMAT_V1:
+        members = canonical.load_object(content, _FORMAT_V1, _FIELDS_V1)
+        file = members.pop("file")
+        members["files"] = [file] if file else []
+        members["digests"] = [members.pop("digest")]
+    else:
+        members = canonical.load_object(content, _FORMAT, _FIELDS)
+    if not members["digests"] or not all(isinstance(item, str) for item in members["digests"] + members["files"]):
+        raise FormatError("its list of files is malformed")
+    del members["format"]
+    return Record(**members)
 
 
 def _has_pem_key(path: str) -> bool:

@@ -107,6 +107,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
     passwords_to: str | None
     plaintext_pages: bool
     page_text: object
+    profile: object
     trusted_roots: object
     directory: str | None
     ahead: str
@@ -140,7 +141,7 @@ class Work(TypedDict):
 
     #: By path, the ID of the key in each key file; empty if the file is unreadable.
     keys: dict[str, str]
-    #: The SHA-256 digest of the PKCS#12 file that PACK has written; empty if there is none, or if it or its page is
+    #: The SHA-256 digest of the first file that PACK has written; empty if there is none, or if a file or the page is
     #: no longer intact. It remains after the release.
     digest: str
     #: Whether the release has begun, so that the file may have been taken.
@@ -189,6 +190,7 @@ class PageText(TypedDict):
     id: str
     name: str
     addresses: list[str]
+    #: One name, or one for each key of the package, in their order.
     file_names: list[str]
     #: Whether the file has the person's old decryption keys, and no new key.
     is_history: bool
@@ -201,7 +203,7 @@ class PageText(TypedDict):
 
 
 class Package(TypedDict):
-    """The content of one PKCS#12 file and its page."""
+    """The content of a delivery's PKCS#12 files and their page."""
 
     token: str
     profile: str
@@ -223,7 +225,7 @@ class PackRow(TypedDict):
     """The outcome for one package."""
 
     token: str
-    #: The SHA-256 digest of the file, which was read back and has the keys; empty after an error.
+    #: The SHA-256 digest of the first file, once all are read back and have their keys; empty after an error.
     digest: str
     error: ErrorRow | None
     #: What the file lacks, such as the chain of a certificate.
@@ -231,10 +233,10 @@ class PackRow(TypedDict):
 
 
 class Release(TypedDict):
-    """Where the written file and page of a working directory go. A repetition continues it, and copies nothing."""
+    """Where the written files and page of a working directory go. A repetition continues it, and copies nothing."""
 
     token: str
-    file: str
+    files: list[str]
     page: str
 
 

@@ -174,7 +174,7 @@ def _issue(task: HostTask[protocol.Options]) -> FlowResult[str, IssuedRow]:
     rows = [_build_row(signed.get(index), ca) for index in range(len(params["requests"]))]
     for index, message in errors.items():
         rows[index]["error"] = message
-    extra: dict[str, object] = {}
+    extra: dict[str, object] = {"ca_chain": ca.encode_chain()}
     if params.get("offline") or has_new_crl:
         extra["ca_copy"] = ca_copy.build(params, ca, warnings)
 

@@ -21,7 +21,7 @@ _MAY_BE_BLANK = """
     compromised_host compromised_keys decision_passphrase departed_owner deposit_file deposit_passphrase
     deposit_receipt deposits destruction_certificate dismiss_bans drill_folder duty expires_in find former_host group
     hand_over_without_asking host_is_gone import_report issuer known_log_problems known_lost_heads letters_dir
-    lift_without_asking people_add_device people_confirm people_page_text
+    lift_without_asking people_add_device people_confirm people_page_text people_profile
     people_departures people_dir people_lost_device people_new_device people_passwords_to
     people_resend policy predecessor proof_sample rebuilt receipts recipient_file recover_into recover_keys
     report_metrics_file report_title request_all request_destination request_email request_file returned revoke_first

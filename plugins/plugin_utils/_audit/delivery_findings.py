@@ -69,6 +69,6 @@ def _find_waiting(people: Iterable[Person], hosts: Sequence[HostSurvey]) -> Iter
                 continue
             for path in delivery.waiting:
                 if path not in taken.get(delivery.station, ()):
-                    kind = "file" if path == delivery.file else "password page"
+                    kind = "file" if path in delivery.files else "password page"
                     detail = f"the {kind} for {person.id} has been waiting since {delivery.updated[:10]}"
                     yield Finding(finding_kinds.DELIVERY_NOT_TAKEN, delivery.station, path, detail=detail)

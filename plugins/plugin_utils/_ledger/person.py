@@ -5,7 +5,7 @@
 """What the vault knows about a person of the playbook people. entries/person_notes.py stores it.
 
 - A person's ``id`` is the owner of all their keys, whatever their name and addresses are.
-- Keys reach a person only in a ``Delivery``: one PKCS#12 file, and a page with its password.
+- Keys reach a person only in a ``Delivery``: one PKCS#12 file or one for each key, and a page with the password.
 - A delivery's stage only advances, so its keys are written to a file at most once.
 
 All times are in the vault's format, in which they sort as text.
@@ -34,7 +34,7 @@ class Stage(enum.Enum):
     STARTED = "started"  # its keys are being generated and certified, or recovered
     WRITTEN = "written"  # the file exists, but only in the delivery's working directory
     READY = "ready"  # the file and the page can be taken
-    TAKEN = "taken"  # the file has left the station
+    TAKEN = "taken"  # every file has left the station
 
 
 class Cause(enum.Enum):
@@ -108,10 +108,11 @@ class Delivery:
         spec: One digest for all entries, which a note of version 1 has instead.
         abandoned: The file names, without suffix, of its keys for entries that have since been changed or removed.
         keys: They are known from the stage WRITTEN on; those of a history from its recovery request on.
-        digest: The SHA-256 digest of the file.
-        file: The path on the station from which the file is taken; likewise ``page``.
+        digest: The SHA-256 digest of the first file.
+        file: The path on the station from which that file is taken; likewise ``page``.
+        further_files: If each key has its own file, the paths for the keys after the first.
         page_key_id: The ID of the key to which the page is encrypted; empty if there is none, or it is unknown.
-        waiting: Those of the two paths that the last run has found on the station.
+        waiting: Those of these paths that the last run has found on the station.
         held: In the stage STARTED, the requests that the CA holds for approval or has denied.
         is_withdrawn: Whatever has not been taken is deleted, and the stage no longer advances.
     """
@@ -157,6 +158,24 @@ class Delivery:
     def needs(self, path: str) -> bool:
         """Return whether a key or certificate in its working directory may still enter its file."""
         return self.is_in_progress and not self.has_abandoned(path)
+
+    further_files: tuple[str, ...] = ()
+
+    @property
+    def files(self) -> tuple[str, ...]:
+        """The paths of all its files."""
+        return (self.file, *self.further_files) if self.file else ()
+
+    @property
+    def files_by_key_id(self) -> dict[str, str]:
+        """The path of the file that has each key."""
+        paths = self.files if self.further_files else [self.file] * len(self.keys)
+        return {key.key_id: path for key, path in zip(self.keys, paths)}
+
+    @property
+    def waiting_files(self) -> list[str]:
+        """The paths of the files that the last run has found on the station."""
+        return [path for path in self.waiting if path != self.page]
 
     @property
     def is_history(self) -> bool:

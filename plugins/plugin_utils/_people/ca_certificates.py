@@ -24,6 +24,13 @@ def collect(run: PeopleRun) -> list[str]:
     return list(dict.fromkeys([*_read_listed(run), *_ask_issuers(run)]))
 
 
+def needs_declared_roots(run: PeopleRun) -> bool:
+    """Return whether a file may follow, for which errands must first read roots (_routines/people_roots.py)."""
+    entries = trust_lists.to_list(run.settings.trusted_roots)
+    has_declared = any(isinstance(entry, Mapping) for entry in entries)
+    return has_declared and bool(run.list_unfinished())
+
+
 def _read_listed(run: PeopleRun) -> list[str]:
     roots = []
     for entry in trust_lists.to_list(run.settings.trusted_roots or []):

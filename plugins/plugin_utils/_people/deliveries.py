@@ -39,8 +39,7 @@ def deliver_new_keys(run: PeopleRun, issuer_problems: Mapping[str, str] | None) 
     unfinished = run.list_unfinished()
     packing.release(run, _list_written(run, unfinished))
 
-    started = [pair for pair in unfinished if pair[1].stage is Stage.STARTED and _is_served(run, pair[0])]
-    _create_directories(run, started)
+    started = _start(run, unfinished)
     started = [pair for pair in started if not pair[1].is_history and pair[0].id not in run.progress["problems"]]
 
     csrs = WaitingCsrs()
@@ -51,6 +50,11 @@ def deliver_new_keys(run: PeopleRun, issuer_problems: Mapping[str, str] | None) 
         parcels = new_keys.provision(run, jobs, issuer_problems, csrs)
         packing.release(run, packing.write(run, parcels))
     return csrs
+
+
+def postpone(run: PeopleRun) -> None:
+    """Leave the started deliveries to the next task, which would give up one without a working directory."""
+    _start(run, run.list_unfinished())
 
 
 def deliver_histories(run: PeopleRun, csrs: WaitingCsrs) -> list[protocol.HistoryRequest]:
@@ -74,8 +78,7 @@ def has_released_earlier_file(run: PeopleRun) -> bool:
 def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
     """Record the files that a real run would write. Return the recovery requests that check mode must also try."""
     unfinished = run.list_unfinished()
-    started = [pair for pair in unfinished if pair[1].stage is Stage.STARTED and _is_served(run, pair[0])]
-    _create_directories(run, started)
+    started = _start(run, unfinished)
 
     refusals = _find_policy_refusals(run) if started and run.host.policy else {}
     for person, delivery in unfinished:
@@ -131,7 +134,10 @@ def _list_written(run: PeopleRun, unfinished: Sequence[tuple[Person, Delivery]])
     return written
 
 
-def _create_directories(run: PeopleRun, started: Sequence[tuple[Person, Delivery]]) -> None:
+def _start(run: PeopleRun, unfinished: Sequence[tuple[Person, Delivery]]) -> list[tuple[Person, Delivery]]:
+    """Return the deliveries that have yet to get their keys, after creating their missing working directories."""
+    started = [pair for pair in unfinished if pair[1].stage is Stage.STARTED and _is_served(run, pair[0])]
     owners = {delivery.token: person.id for person, delivery in started if run.observed.get_work(delivery) is None}
     for token, error in run.change_station(protocol.ChangeRequest(start=list(owners))).items():
         run.record_problem(owners.get(token, token), error)
+    return started

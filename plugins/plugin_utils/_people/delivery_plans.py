@@ -56,7 +56,7 @@ def _observe_forgotten_keys(person: Person, observed: Observed) -> Person:
 
 def _observe_waiting(delivery: Delivery, observed: Observed) -> Delivery:
     waiting = tuple(path for path in delivery.waiting if path in observed.waiting)
-    is_taken = delivery.stage is Stage.READY and not delivery.is_withdrawn and delivery.file not in waiting
+    is_taken = delivery.stage is Stage.READY and not delivery.is_withdrawn and set(delivery.files).isdisjoint(waiting)
     if is_taken:
         return replace(delivery, waiting=waiting, stage=Stage.TAKEN, updated=observed.timestamp)
     return replace(delivery, waiting=waiting)

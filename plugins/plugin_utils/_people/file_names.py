@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterable, Mapping
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import name_use
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
 
 _UNSAFE = re.compile(r"[^A-Za-z0-9@.+-]")
@@ -27,6 +28,14 @@ def name_delivery(person: Person, delivery: Delivery) -> str:
         address = ""
     day = delivery.created[:10].replace("-", "")
     return f"{_format_delivery_id(person)}_{address}_{day}-{delivery.number}"
+
+
+def name_files(person: Person, delivery: Delivery, has_file_per_key: bool) -> list[str]:
+    """Return the name of a delivery's file, or that of each key's."""
+    stem = name_delivery(person, delivery)
+    if not has_file_per_key or len(delivery.keys) == 1:
+        return [f"{stem}.p12"]
+    return [f"{stem}-{name_use(key.usage)}-{number}.p12" for number, key in enumerate(delivery.keys, 1)]
 
 
 def name_certificate(person: Person, entry: str) -> str:

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     ca_certificates,
     file_names,
     key_files,
+    profiles,
     summary,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
@@ -44,7 +45,7 @@ _ROW_FIELDS = {"token": str, "digest": str, "error": object, "warnings": list}
 
 @dataclass(frozen=True)
 class Parcel:
-    """A delivery whose ``keys`` are complete, with their files on the station. ``person_id`` is normalized."""
+    """A delivery whose ``keys`` are complete, with their key files in the same order. ``person_id`` is normalized."""
 
     person_id: str
     delivery: Delivery
@@ -104,19 +105,32 @@ def write(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Written]:
 
 
 def _locate(run: PeopleRun, parcel: Parcel) -> Delivery:
-    """Return the delivery with the paths from which its file and its page will be taken."""
-    name = file_names.name_delivery(run.people[parcel.person_id], parcel.delivery)
+    """Return the delivery with the paths from which its files and its page will be taken."""
+    person = run.people[parcel.person_id]
+    name = file_names.name_delivery(person, parcel.delivery)
+    names = file_names.name_files(person, parcel.delivery, _get_profile(run, parcel).has_file_per_key)
     directory = run.observed.station["directory"]
-    file = posixpath.join(directory, protocol.FILES, f"{name}.p12")
+    files = tuple(posixpath.join(directory, protocol.FILES, file_name) for file_name in names)
     page = posixpath.join(directory, protocol.PAGES, f"{name}.txt.p7m" if run.settings.recipient else f"{name}.txt")
     page_key_id = key_id_of_certificate(run.settings.recipient) if run.settings.recipient else ""
-    return replace(parcel.delivery, file=file, page=page, waiting=(file, page), page_key_id=page_key_id)
+    return replace(
+        parcel.delivery,
+        file=files[0],
+        further_files=files[1:],
+        page=page,
+        waiting=(*files, page),
+        page_key_id=page_key_id,
+    )
+
+
+def _get_profile(run: PeopleRun, parcel: Parcel) -> profiles.Profile:
+    return profiles.PROFILES[run.plan.rows[parcel.person_id].profile or run.settings.default_profile]
 
 
 def _build_package(run: PeopleRun, parcel: Parcel, cas: list[str]) -> protocol.Package:
     return protocol.Package(
         token=parcel.delivery.token,
-        profile=run.plan.rows[parcel.person_id].profile,
+        profile=_get_profile(run, parcel).export_profile,
         keys=list(parcel.keys),
         page=describe_page(run.people[parcel.person_id], parcel.delivery, run.settings.page_text),
         ca_certificates=cas,
@@ -137,7 +151,7 @@ def describe_page(person: Person, delivery: Delivery, own_steps: str) -> protoco
         id=person.id,
         name=person.name,
         addresses=list(person.addresses),
-        file_names=[posixpath.basename(delivery.file)],
+        file_names=[posixpath.basename(path) for path in delivery.files],
         is_history=delivery.is_history,
         is_for_added_device=is_for_added_device,
         is_after_loss=_is_after_loss(person, delivery),
@@ -162,7 +176,8 @@ def _advance(delivery: Delivery, stage: Stage) -> Delivery:
 def _log_exports(run: PeopleRun, written: Sequence[Written]) -> None:
     keys = []
     for item in written:
-        keys += [(key.key_id, f"pkcs12 {posixpath.basename(item.delivery.file)}") for key in item.delivery.keys]
+        for key_id, path in item.delivery.files_by_key_id.items():
+            keys.append((key_id, f"pkcs12 {posixpath.basename(path)}"))
     if keys:
         event_keys = host_claims.list_event_keys(run.host.vault, run.host.name, keys)
         run.host.log.write("export", "success", event_keys, "files for people")
@@ -184,7 +199,7 @@ def release(run: PeopleRun, written: Sequence[Written]) -> None:
             emptied.append(item)
 
     releases = [
-        protocol.Release(token=item.delivery.token, file=item.delivery.file, page=item.delivery.page)
+        protocol.Release(token=item.delivery.token, files=list(item.delivery.files), page=item.delivery.page)
         for item in emptied
     ]
     errors = run.change_station(protocol.ChangeRequest(release=releases))  # 4

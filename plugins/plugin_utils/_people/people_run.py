@@ -21,6 +21,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import profiles
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.key_entries import KeyEntry
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plans import Plan
@@ -42,6 +43,7 @@ class Settings:
     archiving: ArchiveSettings = field(repr=False)
     recipient: bytes | None = field(repr=False)
     page_text: str = ""
+    default_profile: str = profiles.DEFAULT
     trusted_roots: object = field(default=None, repr=False)
 
 

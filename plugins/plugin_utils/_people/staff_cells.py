@@ -14,13 +14,12 @@ import re
 import unicodedata
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import PROFILES
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import purpose_names
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import staff_dates
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.profiles import PROFILES
 
-DEFAULT_PROFILE = "windows"
 #: ub-common-name (RFC 5280 appendix A.1). Some CAs count bytes.
 MAX_COMMON_NAME_BYTES = 64
 #: An ID is part of file names.
@@ -157,10 +156,10 @@ def read_former_owners(cell: object) -> tuple[str, ...]:
 
 
 def read_profile(cell: object) -> str:
-    """Return the name of the PKCS#12 profile."""
+    """Return the name of the PKCS#12 profile; empty for the list's default."""
     text = _read_single("profile", cell)
-    profile = text.lower() or DEFAULT_PROFILE
-    if profile not in PROFILES:
+    profile = text.lower()
+    if profile and profile not in PROFILES:
         raise OptionError(
             f"profile: {text!r} is not one of {', '.join(PROFILES)}; correct it, or rename the column if it is not "
             "about PKCS#12 files"

@@ -45,6 +45,7 @@ class Row:
         addresses: Distinct, in lower case, and valid in a certificate. Only a person who has left may lack them, or
             the name.
         written_addresses: The same addresses with the list's capitals. In both, the main one is first.
+        profile: Empty for the list's default.
         upn: The user principal name, if that column is mapped and filled in.
         is_cut_off: Whether the file seems to end within this row, so that a missing date means nothing.
     """
@@ -54,7 +55,7 @@ class Row:
     addresses: tuple[str, ...]
     left: datetime.date | None = None
     former_owners: tuple[str, ...] = ()
-    profile: str = staff_cells.DEFAULT_PROFILE
+    profile: str = ""
     written_addresses: tuple[str, ...] = field(default=(), compare=False)
     upn: str = ""
     is_cut_off: bool = False

@@ -58,7 +58,7 @@ def count(run: PeopleRun) -> protocol.Totals:
         left=sum(1 for planned in run.plan.people.values() if planned.row and not planned.is_served),
         changed=_count_changed(run),
         failed=len(run.progress["problems"]),
-        files=sum(delivery.file in delivery.waiting for delivery in ready),
+        files=sum(len(delivery.waiting_files) for delivery in ready),
         pages=sum(delivery.page in delivery.waiting for delivery in ready),
     )
 

@@ -54,7 +54,7 @@ def list_rows(deliveries: Iterable[tuple[Person, Delivery]]) -> list[WaitingDeli
         if delivery.is_in_progress or delivery.is_withdrawn or not delivery.waiting:
             continue
         email = next(iter(person.written_addresses or person.addresses), "")
-        files = [path for path in delivery.waiting if path != delivery.page]
+        files = delivery.waiting_files
         page = delivery.page if delivery.page in delivery.waiting else ""
         rows.append(WaitingDelivery(id=person.id, name=person.name, email=email, files=files, page=page))
     return sorted(rows, key=lambda row: row["id"])

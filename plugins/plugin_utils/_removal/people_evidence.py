@@ -25,7 +25,7 @@ def collect_delivered(delivery: Delivery, work: Work) -> dict[str, DerivedRemova
     removals = {}
     for location, key_id in work["keys"].items():
         if key_id in in_file:
-            evidence = (VerifiedExport(key_id, delivery.file),) if is_verified else ()
+            evidence = (VerifiedExport(key_id, delivery.files_by_key_id[key_id]),) if is_verified else ()
             removals[location] = DerivedRemoval(key_id, evidence)
     return removals
 

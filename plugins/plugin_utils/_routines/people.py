@@ -30,6 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run imp
 _DELIVERY_VARIABLES = {
     "recovery_groups": "keyops_recovery_groups",
     "passwords_to": "keyops_people_passwords_to",
+    "profile": "keyops_people_profile",
     "page_text": "keyops_people_page_text",
 }
 
@@ -55,6 +56,9 @@ class People(Routine[Inputs]):
 
     def proceed(self) -> None:
         self._call({})
+        if "needs_roots" in self._result:
+            self._options["trusted_roots"] = people_roots.read_declared(self.run, self._options["trusted_roots"])
+            self._call({"previous": self._result["progress"]})
         self._ask_cas()
         self._crl_problems = crls.renew_for_people(self.run, self._options["keys"], self._options["issuer"])
         if self.run.remember(self._has_changed_ca):

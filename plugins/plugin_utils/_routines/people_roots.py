@@ -6,9 +6,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict
+
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ca_inventory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import trust_lists
 
@@ -24,3 +28,29 @@ def evaluate(run: Run) -> list[object]:
         run.warn(f"People's pages may lack their root: {error}")
         return []
     return list(trust_lists.to_list(value or []))
+
+
+def read_declared(run: Run, entries: Sequence[object]) -> list[object]:
+    """Return the entries with PEM text in place of each declared CA. One that does not answer is left out."""
+    roots = [entry for entry in entries if not isinstance(entry, Mapping)]
+    declared = [entry for entry in entries if isinstance(entry, Mapping)]
+    try:
+        cas = ca_inventory.CaInventory(run.play.templar, run.play.variables, is_local=False).list_all(run.scope)
+        names = trust_lists.read(declared, None, cas).root_names
+    except KeyopsError as error:
+        run.warn(f"People's pages may lack their root: {error}")
+        return roots
+
+    tickets = []
+    for ca in cas:
+        if ca.name in names:
+            label = f"read {ca.options['certificate']}"
+            batch = f"root for people {run.scope} {ca.name}"
+            errand = kinds.ReadTrust(host=ca.host, label=label, batch=batch, ca=asdict(ca), renews=False)
+            tickets.append(run.send(errand))
+    run.wait()
+    for ticket in tickets:
+        report = ticket.answer.reply
+        if report and not report["is_stored"]:  # the station warns of each page that lacks its root
+            roots += report["chains"]
+    return roots

@@ -53,6 +53,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     address_book,
+    ca_certificates,
     deliveries,
     forgotten_keys,
     help_desk,
@@ -62,6 +63,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     orders,
     own_keys,
     plans,
+    profiles,
     revoking,
     row_changes,
     staff_list,
@@ -150,6 +152,9 @@ def _deliver(people_run: PeopleRun, task: _Task) -> TaskResult:
     result: TaskResult = {}
     if task.check_mode:
         requests = deliveries.predict(people_run)
+    elif params["previous"] is None and ca_certificates.needs_declared_roots(people_run):
+        deliveries.postpone(people_run)
+        return {"needs_roots": True}
     else:
         csrs = deliveries.deliver_new_keys(people_run, params["issuer_problems"])
         requests = deliveries.deliver_histories(people_run, csrs)
@@ -249,10 +254,12 @@ def _read_settings(task: _Task, obstacles: Obstacles) -> tuple[Settings, list[st
     warnings: list[str] = []
     recipient = None
     page_text = ""
+    profile = profiles.DEFAULT
     with obstacles:
         entries, warnings = key_entries.read(params["keys"], params["issuer"], task.policy)
         recipient = help_desk.read_recipient(params["passwords_to"], params["plaintext_pages"])
         page_text = help_desk.read_page_text(params["page_text"])
+        profile = profiles.read_default(params["profile"])
     archive_settings = ArchiveSettings(
         recovery_groups=params["recovery_groups"],
         minimum_threshold=params["minimum_threshold"],
@@ -260,7 +267,9 @@ def _read_settings(task: _Task, obstacles: Obstacles) -> tuple[Settings, list[st
         on_refusal="fail",
     )
     by_name = {entry.name: entry for entry in entries}
-    settings = Settings(by_name, params["issuer"], archive_settings, recipient, page_text, params["trusted_roots"])
+    settings = Settings(
+        by_name, params["issuer"], archive_settings, recipient, page_text, profile, params["trusted_roots"]
+    )
     return settings, warnings
 
 

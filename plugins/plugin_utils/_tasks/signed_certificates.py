@@ -31,10 +31,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_rep
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
     absent_cas,
+    ca_lineages,
     client_limits,
     constrained_common_names,
     issuer_settings,
     new_ca_keys,
+    reported_chains,
     revocation_notes,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import purpose_names, short_form
@@ -140,6 +142,7 @@ def _sign(task: ControllerTask[protocol.Options], csrs: Sequence[str]) -> TaskRe
     warnings += client_limits.warn_of_signed(reply.results)
     if purposes:  # the CSRs are from other devices, so no key_certificate follows that would warn
         warnings += constrained_common_names.warn_of_signed(reply.results)
+    reported_chains.add(ca_lineages.name_ca(task.host, task.params["certificate"]), str(result.pop("ca_chain", "")))
     reported_copy = result.pop("ca_copy", None)
     if not task.check_mode:
         warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)

@@ -40,6 +40,7 @@ _PUBLIC_VARIABLES = (
     "keyops_crls",
     people_checks.LIST,
     people_checks.PASSWORDS_TO,
+    people_checks.PAGE_TEXT,
 )
 _FILE_LOOKUPS = ("file", "ansible.builtin.file", "keyops.lifecycle.agents")
 _OTHER_VARIABLES = (
@@ -51,6 +52,7 @@ _OTHER_VARIABLES = (
     "keyops_strict",
     people_checks.COLUMNS,
     people_checks.KEYS,
+    people_checks.PROFILE,
     people_checks.PLAINTEXT_PAGES,
 )
 
@@ -159,6 +161,8 @@ class HostChecks:
         )
         pages = (values[people_checks.PASSWORDS_TO], values[people_checks.PLAINTEXT_PAGES])
         host.findings.extend(self._run_once(people_checks.check_pages, *pages))
+        packaging = (values[people_checks.PROFILE], values[people_checks.PAGE_TEXT])
+        host.findings.extend(people_checks.check_packaging(*packaging))
         checked = self._run_once(
             people_checks.check_entries, values[people_checks.KEYS], values["keyops_issuer"], policy, self._playbook_dir
         )

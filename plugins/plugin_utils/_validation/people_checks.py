@@ -20,6 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     help_desk,
     identities,
     key_entries,
+    profiles,
     staff_columns,
     staff_list,
 )
@@ -32,6 +33,8 @@ COLUMNS = "keyops_people_columns"
 KEYS = "keyops_people_keys"
 PASSWORDS_TO = "keyops_people_passwords_to"
 PLAINTEXT_PAGES = "keyops_people_plaintext_pages"
+PAGE_TEXT = "keyops_people_page_text"
+PROFILE = profiles.VARIABLE
 
 _PAGE_OPTIONS = {PASSWORDS_TO: {"type": "str"}, PLAINTEXT_PAGES: {"type": "bool", "default": False}}
 
@@ -74,6 +77,16 @@ def check_pages(passwords_to: object, plaintext_pages: object) -> Findings:
     with findings.collect(LIST):
         params, findings.warnings = validation.read(_PAGE_OPTIONS, given)
         help_desk.read_recipient(params[PASSWORDS_TO], params[PLAINTEXT_PAGES])
+    return findings
+
+
+def check_packaging(profile: object, page_text: object) -> Findings:
+    """Check the list's default profile, and the firm's text for the pages."""
+    findings = Findings()
+    for read, value in ((profiles.read_default, profile), (help_desk.read_page_text, page_text)):
+        if not has_gaps(value):
+            with findings.collect(LIST):
+                read(value)
     return findings
 
 

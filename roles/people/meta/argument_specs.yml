@@ -37,14 +37,14 @@ argument_specs:
         description: Whether to write the pages, with their passwords, unencrypted. It replaces C(keyops_people_passwords_to).
         type: bool
         default: false
+      keyops_people_profile:
+        description: >-
+          The profile of the rows that name none: C(windows), which is the default, C(modern), C(legacy), or C(mobile) with a file for each key.
+        type: str
+        version_added: 1.5.0
       keyops_people_page_text:
         description: Your own text in place of the steps on each page, for your language and help desk.
         type: str
-        version_added: 1.5.0
-      keyops_trusted_roots:
-        description: The roots that files may contain and pages may name, in addition to the issuer's. The forms are as for C(provision).
-        type: list
-        elements: raw
         version_added: 1.5.0
       keyops_people_dir:
         description: >-

@@ -108,9 +108,10 @@ class Station:
         """Return the path to which a delivery's page is released."""
         return self.directory / "pages" / f"{token}.txt"
 
-    def release(self, token: str) -> dict[str, str]:
-        """Release a written package, and return the errors as ``change`` does."""
-        return self.change(release=[{"token": token, "file": str(self.file(token)), "page": str(self.page(token))}])
+    def release(self, token: str, *further: str) -> dict[str, str]:
+        """Release a written package, and return the errors as ``change`` does. ``further`` names its other files."""
+        files = [str(self.file(name)) for name in (token, *further)]
+        return self.change(release=[{"token": token, "files": files, "page": str(self.page(token))}])
 
     def deliver(self, package: dict, recipient: bytes | None = None) -> dict:
         """Write and release a package, and return its row."""

@@ -19,16 +19,16 @@ from simulation import pki
 from simulation.staff import Staff
 
 _PAGE_PATH = re.compile(r"/(package/page|pages/[^.][^/]*|pages/\.[^./]+\.staged)$")
-_FILE_PATH = re.compile(r"/(package/file\.p12|files/[^.][^/]*|files/\.[^./]+\.staged)$")
+_FILE_PATH = re.compile(r"/(package/file(-\d+)?\.p12|files/[^.][^/]*|files/\.[^./]+\.staged)$")
 _PRIVATE_KEY = re.compile(rb"-----BEGIN PRIVATE KEY-----[^-]+-----END PRIVATE KEY-----")
 
 
 @dataclass(eq=False)
 class Parcel:
-    """A PKCS#12 file that has existed on the station, and its page.
+    """A page that has existed on the station, and the PKCS#12 files that it opens.
 
     Attributes:
-        name: The file's name, as the page states it.
+        name: The first file's name, as the page states it.
         keys: By key ID, the private keys.
         certificates: Those of the keys, and those of CAs.
         is_history: Whether the vault's note calls it a history.
@@ -46,6 +46,11 @@ class Parcel:
     is_for_added_device: bool = False
     is_released: bool = False
     is_taken: bool = False
+
+    @property
+    def names(self) -> list[str]:
+        """The names of all its files."""
+        return re.findall(r"^File: +(\S+)", self.page, re.MULTILINE)
 
     @property
     def person_id(self) -> str:
@@ -86,16 +91,27 @@ class ParcelReader:
         return dict(sorted(parcels.items(), key=lambda entry: entry[1].name))
 
     def _open(self, content: bytes, name: str) -> Parcel | None:
-        """Try each page that has opened no other file, beginning with those that state the file's name."""
-        used = {parcel.page for parcel in self._parcels.values()}
+        """Try each page that has not opened all its files, beginning with those that state the file's name."""
+        opened = list(self._parcels.values())
+        used = {parcel.page for parcel in opened if opened.count(parcel) == len(parcel.names)}
         unused = [page for page in self._pages.values() if page not in used]
         for page in sorted(unused, key=lambda page: name not in page):
             environment = {**os.environ, "PASSWORD": _read_password(page)}
             command = ["openssl", "pkcs12", "-nodes", "-passin", "env:PASSWORD"]
             result = subprocess.run(command, input=content, env=environment, capture_output=True, check=False)
             if result.returncode == 0:
-                return _build_parcel(content, page, result.stdout)
+                return _merge(_build_parcel(content, page, result.stdout), opened)
         return None
+
+
+def _merge(parcel: Parcel, opened: list[Parcel]) -> Parcel:
+    """Add a file's content to the parcel of its page, if that has opened another file."""
+    for known in opened:
+        if known.page == parcel.page:
+            known.keys.update(parcel.keys)
+            known.certificates += parcel.certificates
+            return known
+    return parcel
 
 
 def read_notes(objects: dict[str, bytes]) -> dict[str, dict]:

@@ -8,6 +8,7 @@ import base64
 import datetime
 import itertools
 import json
+import re
 
 import pytest
 from cryptography import x509
@@ -57,6 +58,67 @@ def test_a_new_person_gets_one_file_and_only_its_decryption_key_is_archived(staf
     assert not staff_site.list_names("certificates")
     (row,) = json.loads((staff_site.staff.directory / "waiting.json").read_text())
     assert (row["email"], row["files"]) == (person.addresses[0], list(map(str, staff_site.staff.list_waiting("files"))))
+
+
+@pytest.mark.system
+def test_the_profile_mobile_gives_each_key_a_file_and_a_departure_withdraws_all(staff_site):
+    staff_site.staff.station.variables["keyops_people_profile"] = "mobile"
+    person = staff_site.staff.hire()
+    assert "move the 2 file(s)" in _succeed(staff_site).screen
+
+    (parcel,) = staff_site.list_parcels(person)
+    assert len(parcel.keys) == 2
+    (row,) = json.loads((staff_site.staff.directory / "waiting.json").read_text())
+    assert row["files"] == list(map(str, staff_site.staff.list_waiting("files")))
+
+    person.left = _yesterday(staff_site)
+    _succeed(staff_site)
+    assert staff_site.list_names("files") == staff_site.list_names("pages") == []
+
+
+@pytest.mark.full
+def test_a_delivery_that_waits_for_a_declared_root_is_not_started_again(staff_site):
+    person = staff_site.staff.hire()
+    _succeed(staff_site, _CAREFULLY, keyops_trusted_roots=[{"certificate": "undeclared.pem"}])
+    (parcel,) = staff_site.list_parcels(person)
+    assert parcel.name.endswith("-1.p12")
+
+
+@pytest.mark.full
+def test_only_an_added_device_selects_a_certificate_of_its_history(staff_site):
+    person = staff_site.supply()
+    staff_site.staff.station.variables["keyops_people_profile"] = "mobile"
+    pages = []
+    for kind in ("lost_device", "add_device"):
+        order = staff_site.order(person, kind)
+        assert ("signed message" in _succeed(staff_site, **order).screen) == (kind == "lost_device")
+        staff_site.approve()
+        _succeed(staff_site, **order)
+        pages += [parcel.page for parcel in staff_site.take(person)]
+
+    selected = [re.findall(r"Certificate for (\w+)", page) for page in pages]
+    assert selected == [["encryption", "signing"], [], ["signing"], ["encryption"]]
+    assert re.search(r"Serial .*", pages[3])[0] in pages[0]
+    assert ["colleagues" in page for page in pages] == [True, False, False, False]
+    assert all("SHA-256" in page for page in pages)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("variables", "succeeds"),
+    [
+        ({"keyops_people_profile": "pager"}, False),
+        ({"keyops_people_page_text": ["a list"]}, False),
+        ({"keyops_trusted_roots": ["missing.pem", {"certificate": "undeclared.pem"}]}, True),
+    ],
+)
+def test_a_mistake_in_the_settings_of_files_and_pages_stops_no_revocation(staff_site, variables, succeeds):
+    person = staff_site.supply()
+    keys = staff_site.list_keys(staff_site.list_parcels(person)[0])
+    outcome = staff_site.run(**staff_site.order(person, "lost_device"), **variables)
+    assert outcome.succeeded == succeeds
+    assert next(iter(variables)) in outcome.screen
+    assert all(map(staff_site.is_revoked, keys))
 
 
 @pytest.mark.system

@@ -31,7 +31,7 @@ _FORMAT_V1 = "keyops-person/1"
 _ADDED_MEMBERS: Mapping[type, set[str]] = {
     Person: {"forgotten_key_ids", "trusted_from", "written_addresses", "upn"},
     Order: {"first_delivery"},
-    Delivery: {"fingerprints", "abandoned", "page_key_id", "written_addresses", "upn"},
+    Delivery: {"fingerprints", "abandoned", "page_key_id", "further_files", "written_addresses", "upn"},
 }
 _REMOVED_MEMBERS: Mapping[type, set[str]] = {Revocation: {"waits"}}
 _FIELDS = {"created": str, "person": dict}

@@ -107,7 +107,7 @@ def check_nobody_gets_the_key_of_another(step: Transition) -> Iterator[str]:
     promise = "people: another person's key"
     for path in step.world.staff.list_waiting("files") if step.world.staff else ():
         parcel = step.after.parcels.get(str(path))
-        require(parcel and parcel.name == path.name, promise, f"no page for {path.name} opens it")
+        require(parcel and path.name in parcel.names, promise, f"no page for {path.name} opens it")
 
     for parcel in list_new_parcels(step):
         employee = step.world.staff.employees[parcel.person_id]

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import datetime
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -22,6 +23,11 @@ from simulation.staff import ADD_DEVICE, LOST_DEVICE, RESEND, SIGNING, Employee,
 _CONTINUED = "this run continues the unfinished order"
 #: Until this long before its expiry, a certificate stays published while its successor's page waits.
 _LAST_DAYS = datetime.timedelta(days=3)
+
+
+def _name_page(file_name: str) -> str:
+    """Return the name of a file's page, without its suffixes."""
+    return re.sub(r"(-[a-z]+-\d+)?\.p12$", "", file_name)
 
 
 def _is_complete(step: Transition) -> bool:
@@ -71,7 +77,7 @@ def check_everyone_has_keys(step: Transition) -> Iterator[str]:
 
     pages = {path.name.partition(".txt")[0] for path in (*staff.list_waiting("pages"), *staff.taken.glob("*.txt*"))}
     for path in staff.list_waiting("files"):
-        require(path.stem in pages, "people: no page", path.name)
+        require(_name_page(path.name) in pages, "people: no page", path.name)
 
 
 def check_ended_keys_are_revoked(step: Transition) -> Iterator[str]:
@@ -169,7 +175,7 @@ def check_address_book(step: Transition) -> Iterator[str]:
         newest = deliveries.find_latest(released).values()
         was_resent = any(order.kind == RESEND for order in employee.orders)
         pages = {path.name.partition(".txt")[0] for path in staff.list_waiting("pages")}
-        imported = deliveries.find_latest([parcel for parcel in taken if Path(parcel.name).stem not in pages])
+        imported = deliveries.find_latest([parcel for parcel in taken if _name_page(parcel.name) not in pages])
         for purpose, latest in deliveries.find_latest(taken).items():
             former = imported.get(purpose, latest)
             stays = deliveries.is_usable(step.after, former, now + _LAST_DAYS) and not _has_passed_on(

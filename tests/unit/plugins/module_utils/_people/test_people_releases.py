@@ -19,6 +19,7 @@ from faults.durable_steps import run_until_step
 from key_files.people_station import Station
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, OptionError
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
 
 
@@ -113,6 +114,48 @@ def test_a_killed_release_hands_over_each_once_and_the_page_first(station, monke
 
 
 @pytest.mark.system
+@pytest.mark.parametrize("is_withdrawn", [False, True])
+def test_a_killed_release_of_several_files_is_completed_or_withdrawn(station, is_withdrawn):
+    paths = [station.page("a"), station.file("a"), station.file("b")]
+    for number in itertools.count(1):
+        package = station.prepare("a", file_names=["a.p12", "b.p12"])
+        station.pack(package)
+        for key in package["keys"]:
+            os.unlink(key["key"])
+        written = [(station.work / "a" / "package" / name).read_bytes() for name in ("page", "file.p12", "file-2.p12")]
+        ending = run_until_step(lambda: station.release("a", "b"), number)
+        if not is_withdrawn:
+            taken = [content for path in paths for content in take(path)]
+            assert station.release("a", "b") == {}
+            taken += [content for path in paths for content in take(path)]
+            assert taken == written
+            assert os.listdir(station.work / "a" / "package") == ["record.json"]
+        assert station.change(withdraw=list(map(str, paths)), clear=["a"]) == {}
+        assert list_outgoing(station) == []
+        if not ending.was_killed:
+            break
+    assert number > 10
+
+
+@pytest.mark.parametrize("is_released", [False, True])
+def test_a_package_with_a_record_of_version_1_is_released(station, is_released):
+    digest = write_package(station, "a")
+    package = station.work / "a" / "package"
+    record = canonical.loads((package / "record.json").read_bytes())
+    del record["digests"], record["files"]
+    record.update(format="keyops-people-package/1", digest=digest, file="", is_released=is_released)
+    if is_released:
+        record.update(file=str(station.file("a")), page=str(station.page("a")))
+        (package / "file.p12").rename(station.file("a").with_name(".a.staged"))
+        (package / "page").rename(station.page("a").with_name(".a.staged"))
+    (package / "record.json").write_bytes(canonical.dumps(record))
+
+    assert station.inspect()["work"]["a"]["digest"] == digest
+    assert station.release("a") == {}
+    assert list_outgoing(station) == ["a.p12", "a.txt"]
+
+
+@pytest.mark.system
 def test_nothing_of_a_killed_release_outlasts_its_withdrawal(station):
     for number in itertools.count(1):
         write_package(station, "a")
@@ -149,10 +192,10 @@ def test_a_continued_release_overwrites_nothing(station):
 def test_a_file_is_released_only_to_the_stations_directory_and_under_one_name(station, tmp_path):
     write_package(station, "a")
     (tmp_path / "files").mkdir()
-    release = {"token": "a", "file": str(tmp_path / "files" / "a.p12"), "page": str(station.page("a"))}
+    release = {"token": "a", "files": [str(tmp_path / "files" / "a.p12")], "page": str(station.page("a"))}
     assert station.change(release=[release]) == {"a": "StateError"}
     assert station.release("a") == {}
-    assert station.change(release=[{**release, "file": str(station.file("b"))}]) == {"a": "StateError"}
+    assert station.change(release=[{**release, "files": [str(station.file("b"))]}]) == {"a": "StateError"}
     assert list_outgoing(station) == ["a.p12", "a.txt"]
 
 

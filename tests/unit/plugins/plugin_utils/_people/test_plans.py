@@ -156,6 +156,32 @@ def test_a_file_that_waits_is_not_issued_again():
     assert is_idle(company.plan())
 
 
+def take_one_of_two_files():
+    company = Company(ANNA)
+    company.run()
+    person = company.people.by_id["007"]
+    (delivery,) = person.deliveries
+    delivery = replace(delivery, further_files=("second.p12",), waiting=(*delivery.waiting, "second.p12"))
+    company.people.by_id["007"] = person.with_delivery(delivery)
+    company.waiting = {"second.p12"}
+    company.run()
+    return company
+
+
+def test_a_delivery_is_taken_with_its_last_file():
+    company = take_one_of_two_files()
+    assert not company.people.by_id["007"].find_taken()
+    assert is_idle(company.plan())
+    company.waiting.clear()
+    assert tuple(company.plan().people["007"].after.find_taken()) == BOTH
+
+
+def test_withdrawing_a_partly_taken_delivery_revokes_all_its_keys():
+    company = take_one_of_two_files()
+    company.rows[0] = replace(ANNA, name="Anna Wed")
+    assert list_revocations(company.plan()) == {(company.get_key_id(entry), CESSATION) for entry in BOTH}
+
+
 @pytest.mark.parametrize(("days", "expected"), [(334, {}), (336, {"007": [(Cause.DUE, BOTH)]})])
 def test_due_certificates_get_new_keys(days, expected):
     company = Company(ANNA).settle()
@@ -620,7 +646,7 @@ def test_note_of_version_1_is_read_with_exactly_its_own_members(company, vault):
 
     for delivery in note["person"]["deliveries"]:
         del delivery["fingerprints"], delivery["abandoned"]
-        del delivery["written_addresses"], delivery["upn"], delivery["page_key_id"]
+        del delivery["written_addresses"], delivery["upn"], delivery["page_key_id"], delivery["further_files"]
     del note["person"]["written_addresses"], note["person"]["upn"]
     del note["person"]["forgotten_key_ids"], note["person"]["trusted_from"]
     del note["person"]["orders"][0]["first_delivery"]
