@@ -20,7 +20,7 @@ newest := KEYOPS_VENV=$(build)/venv-newest $(run)
 # The stages of each tier, the longest first. The GitHub workflow names all of them too.
 quick_stages := unit-quick static molecule-default
 system_stages := integration-system unit-system leak-hunt molecule-hsm molecule-luks-and-age ansible-lint unit-host story static-system
-full_stages := released-plays integration-full unit-full unit-host-full molecule-fleet molecule-private-ca molecule-people molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate wine sanity galaxy-importer docs
+full_stages := released-plays integration-full unit-full unit-host-full molecule-fleet molecule-private-ca molecule-people molecule-estate molecule-ten-years molecule-local molecule-data-recovery simulate thunderbird wine sanity galaxy-importer docs
 # For stages that run side by side, once their environments exist.
 installed := -o collection -o setup -o agent -o newest-environment
 run_stages := $(run) python -m harness.stages --make "$(MAKE) $(installed)"
@@ -164,6 +164,10 @@ linux_only := keys_at_hand_are_sealed or work_did_not_make or service_still_read
 .PHONY: without-linux
 without-linux: setup ## Run the controller's and the agents' unit tests without Linux-only calls and /proc
 	@PYTHONPATH=$(CURDIR)/tests/tools/without_linux $(run) pytest -n 2 -k 'not ($(linux_only))' tests/unit/plugins/plugin_utils
+
+.PHONY: thunderbird
+thunderbird: setup ## Run examples/people, and exchange mail in Thunderbird by following the printed pages (root)
+	@$(run) $(needs) $@ root iproute2 thunderbird xvfb slapd ldap-utils -- tests/tools/stage $@ pytest $(no_hang) $(slowest) tests/thunderbird
 
 .PHONY: wine
 wine: setup agent ## Install the wheel of keyops-agent under Wine, enrol, and answer every kind of letter

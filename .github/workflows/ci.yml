@@ -29,6 +29,7 @@ jobs:
           - molecule-ten-years molecule-local molecule-private-ca molecule-people
           - released-plays
           - simulate
+          - thunderbird
           - wine
           - sanity lint
           - dist galaxy-importer docs
