@@ -92,6 +92,8 @@ SAFE = {
     "module_utils/_rehearsal/workspace.py": {"Workspace.remove": STATE, "Workspace._destroy_objects": FRAGMENT},
     "module_utils/_exports.py": {"write": STATE},
     "module_utils/_people/address_book.py": {"publish": OWN_NAME, "unpublish": OWN_NAME},
+    "module_utils/_people/delivery_receipts.py": {"write": STATE},
+    "module_utils/_people/table_files.py": {"write": OWN_NAME},
     "module_utils/_people/releases.py": {
         "withdraw": PERSONAL_FILE,
         "_stage": PERSONAL_FILE,

@@ -35,7 +35,7 @@ def find_mixed(rows: Mapping[str, Row], people: People, today: datetime.date) ->
             changed.add(person_id)
 
     holders = _index_holders(rows, people)
-    mixed = set()
+    mixed: set[str] = set()
     for person_id in changed:
         for other_id in holders.get(rows[person_id].upn.lower(), set()) - {person_id}:
             is_displaced = other_id in changed and not has_same_upn(rows[other_id], rows[person_id])

@@ -6,9 +6,12 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 from faults import outside
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
 
 from .recordings import ID_DIGITS, SINCE_1_3, Load
@@ -31,6 +34,7 @@ def test_an_approved_request_imports_the_key_into_the_token(load: Load) -> None:
     token = old.attach_token()
     host = old.scene.machine("mail1")
     host.store = token.store
+    host.store.step = partial(host.store.step, now=times.format_time(old.now))  # the request has expired since
     host.run("key_recovery", request_id=old.facts["request_id"], keys=[old.facts["item"]])
     assert token.seen()["mail"]["Private"] == old.facts["key_id"][:ID_DIGITS]
 

@@ -54,6 +54,9 @@ asked = json.load(sys.stdin)
 base = "ansible_collections.keyops.lifecycle.plugins.module_utils."
 errors = importlib.import_module(base + "_errors")
 tasks = importlib.import_module(base + "_module")
+if asked["now"]:
+    times = importlib.import_module(base + "_formats.times")
+    times.now = lambda: times.parse(asked["now"])
 try:
     done = importlib.import_module(asked["flow"]).run(tasks.HostTask(*asked["task"]))
     answer = done.__dict__
@@ -100,14 +103,15 @@ class Store:
         """
         return self.python(_CHILD, module=f"_tasks.{flow}", params=params, check=check, step=step, relay=relay)
 
-    def step(self, flow: str, task: list) -> dict:
+    def step(self, flow: str, task: list, now: str = "") -> dict:
         """Run one step of a module in a new process with these tokens; return its result or error class and message.
 
         Args:
             flow: The full name of the Python module that implements the step.
             task: The module's options, the check mode flag, the step's name, and the data from the controller.
+            now: The time at which that process's clock stands; empty for the real one.
         """
-        return self.python(_STEP, flow=flow, task=task)
+        return self.python(_STEP, flow=flow, task=task, now=now)
 
     def python(self, code: str, **inputs: object) -> dict:
         """Run code in a separate process with ``inputs`` as JSON on standard input, and parse its JSON output."""
