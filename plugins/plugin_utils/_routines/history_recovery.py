@@ -8,18 +8,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from functools import partial
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import QuorumNotReached
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import (
     HistoryRequest,
     HistoryResult,
 )
 from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import request_letters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_recovery import write_joint_letters
 
 #: By option of recovery_request.
 _REQUESTER_VARIABLES = {
@@ -61,13 +60,7 @@ def request_or_recover(run: Run, histories: Sequence[HistoryRequest]) -> list[Hi
 def _join_letters(run: Run, waiting: Sequence[HistoryResult], options: Mapping[str, object]) -> None:
     """Write the joint letters, and note them in the results. After an error, the single letters still serve."""
     request_ids = [result["request_id"] for result in waiting]
-
-    def write(task: ControllerTask[key_recovery.Options]) -> TaskResult:
-        dispatch, joined_ids = request_letters.write_joint(
-            task.vault, request_ids, task.params["letters_dir"], task.check_mode
-        )
-        return {"changed": dispatch.changed, "lines": dispatch.lines, "joined": sorted(joined_ids)}
-
+    write = partial(write_joint_letters, request_ids)
     # The module only supplies its vault and its directory for letters.
     written = run.call("key_recovery", {**options, "request_id": request_ids[0]}, "restorer", _COMMON, entry=write)
     if written.get("failed"):

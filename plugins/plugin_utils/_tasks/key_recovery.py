@@ -60,6 +60,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, released_disk_keys, standing
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import request_letters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
@@ -494,3 +495,10 @@ def _require_all_recovered(
     message = f"{len(refusals)} of {len(rows)} keys were not recovered (any others were): {reasons}"
     with task.log.refusals_recorded("recover", key_ids):
         raise HostFailed({**result, "failed": True, "msg": message, "error_class": refusals[0]["class"]})
+
+
+def write_joint_letters(request_ids: Sequence[str], task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Give each agent one letter for these open requests, instead of recovering anything."""
+    directory = task.params["letters_dir"]
+    dispatch, joined_ids = request_letters.write_joint(task.vault, request_ids, directory, task.check_mode)
+    return {"changed": dispatch.changed, "lines": dispatch.lines, "joined": sorted(joined_ids)}
