@@ -12,3 +12,4 @@ bugfixes:
   - people - an entry that is added while a delivery waits for its CA joins that delivery.
   - people - ``--check`` predicts a policy's refusal of the CA's key, and no longer fails after a recovery request has expired.
   - rotate - ``--check`` no longer fails for a CA whose missing certificate the run would obtain.
+  - people - a person whose notes are all damaged no longer stops every run.

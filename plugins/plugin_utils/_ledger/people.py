@@ -34,6 +34,10 @@ class People:
     revoked: frozenset[str] = frozenset()
     damaged: Sequence[str] = ()
 
+    def build_new(self, person_id: str) -> Person:
+        """Return the state of a person who is not in ``by_id``."""
+        return person_notes.build_new(person_id, self.damaged)
+
     @cached_property
     def waiting(self) -> frozenset[tuple[str, str]]:
         """The station and path of each file and page that no run has seen taken."""

@@ -99,7 +99,7 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
     vanished = []
     for person_id in dict.fromkeys([*rows, *observed.people.by_id]):
         row = rows.get(person_id)
-        person = observed.people.by_id.get(person_id) or Person(rows[person_id].id)
+        person = observed.people.by_id.get(person_id) or observed.people.build_new(rows[person_id].id)
         is_of_other_station = person.station in observed.other_stations
         has_own_delivery = any(map(observed.is_own, person.deliveries))
         if row or person_id in wanted.orders or has_own_delivery or not is_of_other_station:

@@ -14,7 +14,7 @@ import dataclasses
 import enum
 import functools
 import typing
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
@@ -67,6 +67,14 @@ def read_all(vault: Vault) -> tuple[dict[str, Person], list[str]]:
             if number > 1:
                 unread[name] = number - 1
     return people, damaged
+
+
+def build_new(person_id: str, damaged: Collection[str]) -> Person:
+    """Return the state of a person without a valid note. Its next note follows any of theirs among these paths."""
+    person = Person(person_id)
+    while _build_path(person, person.revision + 1) in damaged:
+        person = dataclasses.replace(person, revision=person.revision + 1)
+    return person
 
 
 def add(vault: Vault, people: Sequence[Person]) -> list[Person]:

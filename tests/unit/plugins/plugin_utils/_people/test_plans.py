@@ -594,6 +594,14 @@ def test_stored_state_is_read_back_and_only_one_run_changes_it(company, vault):
         person_notes.add(vault, [replace(anna, name="Other")])
 
 
+def test_person_whose_only_note_is_damaged_starts_again(vault):
+    vault.create({paths.person(notes.hash_host("007"), 1): b"{}"})
+    company = Company(ANNA)
+    company.people = People({}, damaged=person_notes.read_all(vault)[1])
+    (stored,) = person_notes.add(vault, [company.plan().people["007"].after])
+    assert stored.revision == 2
+
+
 def test_damaged_note_is_named_and_the_earlier_state_applies(company, vault):
     (anna,) = person_notes.add(vault, [company.people.by_id["007"]])
     damaged = paths.person(notes.hash_host("007"), 2)
