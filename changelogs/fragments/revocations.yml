@@ -13,3 +13,4 @@ bugfixes:
   - people - ``--check`` predicts a policy's refusal of the CA's key, and no longer fails after a recovery request has expired.
   - rotate - ``--check`` no longer fails for a CA whose missing certificate the run would obtain.
   - people - a person whose notes are all damaged no longer stops every run.
+  - people - an undelivered key whose receipt a killed run has not written no longer blocks its person.

@@ -38,7 +38,7 @@ def render(text: PageText, keys: Sequence[CheckedKey], password: str) -> bytes:
     own_steps = [f"  {line.expandtabs()}".rstrip() for line in text["own_steps"].rstrip().splitlines()]
     sections = [
         textwrap.wrap(_introduce(text, contents), page_steps.WIDTH),
-        _format_certificates(current),
+        _format_certificates(text, keys),
         _format_roots(text, keys),
         own_steps or page_steps.format_lines(contents),
     ]
@@ -69,20 +69,25 @@ def _introduce(text: PageText, contents: page_steps.Contents) -> str:
         else:
             sentences.append("Ask your colleagues to replace your certificate with the one in the address book.")
         sentences.append("Until then, they may still encrypt to your lost device.")
+        if not text["is_history"]:
+            sentences.append("Your keys for old mail follow.")
     return " ".join(sentences)
 
 
-def _format_certificates(keys: Sequence[CheckedKey]) -> list[str]:
+def _format_certificates(text: PageText, keys: Sequence[CheckedKey]) -> list[str]:
     """Identify certificates by serial number, since NSS shows a renewed one under the former one's friendly name."""
-    if not keys:
+    current = _list_current(text, keys)
+    if not current:
         return []
-    lines = ["Select by serial number: a program may suggest a wrong or old certificate."]
-    for key in keys:
+    lines = ["Select by serial number: programs may suggest a wrong one, or mislabel it."]
+    for key in current:
         description = describe.describe_certificate(key.certificates[0])
         use = f"{key.use} of mail" if key.is_for_mail else key.use
         expiry = (description["not_after"] or "").partition("T")[0]
         lines.append(f"  Certificate for {use}, valid until {expiry}")
         lines.append(f"    Serial   {_format_bytes(bytes.fromhex(description['serial']))}")
+        if len(text["file_names"]) > 1:
+            lines.append(f"    In       {text['file_names'][keys.index(key)]}")
     return lines
 
 

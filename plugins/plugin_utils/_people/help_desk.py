@@ -75,7 +75,7 @@ def warn_of_former_key(recipient: bytes, deliveries: Iterable[tuple[Person, Deli
     for person, delivery in deliveries:
         is_waiting = delivery.page in delivery.waiting and not delivery.is_withdrawn
         if is_waiting and delivery.page_key_id not in ("", key_id):
-            variable = "keyops_people_new_device" if delivery.is_history else "keyops_people_resend"
+            variable = "keyops_people_add_device" if delivery.is_history else "keyops_people_resend"
             warnings.append(
                 f"{person.id}: only the help desk's former key decrypts {delivery.page}. If that key is lost, name "
                 f"the person in {variable}"

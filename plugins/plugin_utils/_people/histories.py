@@ -223,7 +223,7 @@ def read_results(run: PeopleRun, results: Sequence[protocol.HistoryResult]) -> N
     for result in waiting:
         lines += _describe_request(result)
         if result["error"]:
-            lines.append(result["error"]["message"])
+            lines.append(f"{result['person']} still waits for approvals: {result['error']['message']}")
     joined = [result for result in waiting if result["is_joined"]]
     if joined:
         # Only the station's own requests count. A list from the vault could include an attacker's.

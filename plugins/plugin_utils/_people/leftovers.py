@@ -100,7 +100,9 @@ def _remove_keys(run: PeopleRun) -> None:
         return
 
     archives = KeyEvidence(run.host.vault, [removal.key_id for removal in removals.values()]).archives
-    recoverable = archives.keys() - run.observed.facts.defects.keys()
+    # A kill may have come between a key's archive and its receipt. Only a certificate shows that both exist.
+    certified = {key_id for key_id, revisions in archives.items() if any(record.certificates for record in revisions)}
+    recoverable = certified - run.observed.facts.defects.keys()
     unarchived = [key for key, removal in removals.items() if removal.evidence and removal.key_id not in recoverable]
     for location, error in key_files.remove(run, removals, unarchived).items():
         run.record_problem(owners[location], error)

@@ -241,7 +241,7 @@ def _warn_of_lost_files(before: Person, after: Person, observed: Observed) -> li
     ready = {delivery.number for delivery in before.deliveries if delivery.stage is Stage.READY}
     for delivery in after.deliveries:
         if delivery.number in ready and delivery.stage is Stage.TAKEN and observed.get_work(delivery) is None:
-            kind = Cause.NEW_DEVICE if delivery.is_history else Cause.RESEND
+            kind = Cause.ADD_DEVICE if delivery.is_history else Cause.RESEND
             return [
                 f"{before.id}: the station was rebuilt, and the file counts as taken. If it never arrived, name the "
                 f"person in {orders.get_variable(kind)}"
@@ -256,7 +256,7 @@ def _warn_of_unreadable_mail(person: Person, kind: Cause) -> list[str]:
         return []
     return [
         f"{person.id}: if mail was encrypted to a key that never arrived, they get that key with "
-        f"{orders.get_variable(Cause.NEW_DEVICE)}"
+        f"{orders.get_variable(Cause.ADD_DEVICE)}"
     ]
 
 

@@ -15,6 +15,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from key_files.exporting import openssl, read_pkcs12
 from key_files.people_station import Station, find_password
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._people import packed_keys, pages
+
 
 @pytest.fixture
 def station(tmp_path):
@@ -53,6 +55,13 @@ def test_neither_the_vaults_root_nor_a_namesake_gets_a_fingerprint(station, tmp_
     assert "SHA-256" not in page
     assert "ask your help desk for that root" in page
     assert "keyops_trusted_roots" in warning
+
+
+def test_the_page_names_the_file_of_each_certificate(station):
+    package = station.prepare("a", file_names=["a.p12", "b.p12"])
+    keys, _warnings = packed_keys.read(package, str(Path(package["keys"][0]["key"]).parent), str(station.state))
+    page = pages.render(package["page"], keys, "password").decode()
+    assert re.findall(r"for (\w+).*\n.*\n +In +(\S+)", page) == [("encryption", "a.p12"), ("signing", "b.p12")]
 
 
 def test_each_keys_own_file_has_the_root_and_the_same_password(station):
