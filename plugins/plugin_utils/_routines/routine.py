@@ -66,6 +66,8 @@ class _State(TypedDict):
     result: TaskResult
     #: See ``Run.scope``.
     scope: str
+    #: By call site, how often the host has started this routine.
+    starts: dict[str, int]
     #: The result with which the host fails when its wait ends.
     failure: TaskResult | None
 
@@ -81,7 +83,7 @@ def advance(routine_class: type[Routine[Any]], play: PlayAccess, options: Mappin
             return _keep_waiting(board, play, state)
         state["journal"].append((WAIT, [dataclasses.asdict(answer) for answer in answers]))
     else:
-        state = _State(journal=[], result={}, scope=_start_scope(routine_class.name, play), failure=None)
+        state = _start(routine_class.name, play, state)
 
     board.withdraw()
     if state["failure"]:
@@ -92,6 +94,7 @@ def advance(routine_class: type[Routine[Any]], play: PlayAccess, options: Mappin
     if failure:
         failure = play.add_changes(failure)
         if not (routine_class.notifies and _may_end_play(play)):
+            run_files.write(state_name, state)  # a rescued host must count this start, as the others do
             return _fail(failure)
         # Another host may have switched a key in this task, and must still run its handlers.
         state["failure"] = failure
@@ -106,12 +109,12 @@ def select_values(result: Mapping[str, Any]) -> TaskResult:
     return {name: value for name, value in result.items() if name not in _OF_TASK}
 
 
-def _start_scope(routine: str, play: PlayAccess) -> str:
-    """Return the scope of a routine that starts now. It counts the starts, because a loop repeats one call site."""
-    name = f"starts {routine} {play.call_site} {play.host}"
-    starts = (run_files.read(name) or 0) + 1
-    run_files.write(name, starts)
-    return f"{play.call_site} {routine} {starts}"
+def _start(routine: str, play: PlayAccess, earlier: _State | None) -> _State:
+    """Return the state of a routine that starts now. It counts the starts, because a loop repeats one call site."""
+    starts = dict(earlier["starts"]) if earlier else {}
+    starts[play.call_site] = starts.get(play.call_site, 0) + 1
+    scope = f"{play.call_site} {routine} {starts[play.call_site]}"
+    return _State(journal=[], result={}, scope=scope, starts=starts, failure=None)
 
 
 def _proceed(routine: Routine[Any], board: Board, state: _State) -> TaskResult | None:
