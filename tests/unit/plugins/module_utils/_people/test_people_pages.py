@@ -37,7 +37,7 @@ def has_fingerprint(page, root):
 def test_the_page_fits_a_sheet_with_each_serial_number_and_the_root(station):
     package = station.prepare("a", is_after_loss=True)
     page, _warnings = deliver(station, package)
-    for use, key in zip(("encryption", "signing"), package["keys"], strict=True):
+    for use, key in zip(("encryption", "signing"), package["keys"]):
         (serial,) = re.findall(rf"Certificate for {use} .*? Serial (\S+)", page)
         certificate = x509.load_pem_x509_certificate(Path(key["certificate"]).read_bytes())
         assert int(serial.replace(":", ""), 16) == certificate.serial_number
@@ -73,7 +73,7 @@ def test_each_keys_own_file_has_the_root_and_the_same_password(station):
     assert station.release("a") == {"a": "StateError"}
     assert station.release("a", "b") == {}
 
-    for name, key in zip("ab", package["keys"], strict=True):
+    for name, key in zip("ab", package["keys"]):
         assert read_pkcs12(station.file(name), station.read_password("a")) == ({key["key_id"]}, 2)
     assert "File:     a.p12\nFile:     b.p12\n\nPassword: " in station.page("a").read_text()
 
