@@ -366,10 +366,9 @@ def test_a_refused_certificate_is_kept_and_not_ordered_again(case: Certified) ->
     assert list(kept.parent.iterdir()) == [kept]
 
 
-def test_what_the_issuer_narrowed_or_shortened_is_a_warning(case: Certified) -> None:
+def test_a_shortened_lifetime_is_a_warning_but_no_bit_that_mail_does_not_need(case: Certified) -> None:
     names = "subjectAltName=DNS:mail.example.com"
-    (warning,) = case.run(case.item("mail", issued=case.issue("mail", *GOOD["mail"], names)))["warnings"]
-    assert "dataEncipherment" in warning
+    assert not case.run(case.item("mail", issued=case.issue("mail", *GOOD["mail"], names)))["warnings"]
     for days, count in ((7, 0), (8, 1)):
         done = case.run(case.item("tls", issued=case.issue("tls"), days=days), check_mode=True)
         assert len(done["warnings"]) == count
