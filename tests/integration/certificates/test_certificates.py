@@ -269,8 +269,8 @@ def _cluster(scene: story.Scene) -> Iterator[Cluster]:
     folder = scene.folder / "server"
     folder.mkdir()
     with Cluster(folder, 1) as cluster:
-        cluster.root("POST", "sys/mounts/pki", {"type": "pki", "config": {"max_lease_ttl": "8760h"}})
-        cluster.root("POST", "pki/root/generate/internal", {"common_name": "Engine", "ttl": "8760h", "key_type": "ec"})
+        cluster.root("POST", "sys/mounts/pki", {"type": "pki", "config": {"max_lease_ttl": "87600h"}})
+        cluster.root("POST", "pki/root/generate/internal", {"common_name": "Engine", "ttl": "87600h", "key_type": "ec"})
         trier = PermissionTester(cluster, "pki")
         (roles,) = [block for block in blocks("console") if "bao write pki/roles/" in block]
         for command in re.findall(r"^bao (.*)$", roles.replace("\\\n", " "), re.MULTILINE):
