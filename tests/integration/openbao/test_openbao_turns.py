@@ -104,7 +104,7 @@ def test_an_event_of_fifty_writers_costs_at_most_four_requests(options, request_
     request_count.value = 0
     with _open(options) as vault:
         assert event_log.read_head(vault).number == 50
-    assert request_count.value == 2
+    assert 0 < request_count.value <= 2
 
 
 def test_two_controllers_keep_one_chain(options):

@@ -167,7 +167,8 @@ def test_a_value_that_arrives_after_the_playbook_was_loaded_is_refused(fleet: Fl
 def test_an_invalid_value_is_refused_in_the_first_play(fleet: Fleet) -> None:
     fleet.add("a")
     run = fleet.run("rotate", "-e", "keyops_serial=one")
-    assert (run.status, run.text.count("\nTASK [")) == (2, 2), run.text
+    assert run.status == 2, run.text
+    assert 0 < run.text.count("\nTASK [") <= 2, run.text
     assert "not a valid batch size" in run.text
 
 

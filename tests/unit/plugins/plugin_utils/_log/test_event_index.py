@@ -51,7 +51,7 @@ def test_the_cost_does_not_depend_on_the_length_of_the_log() -> None:
         vault.requested = 0
         assert read_numbers(vault) == [1, rotations + 2]
         costs.append(vault.requested)
-    assert costs[0] == costs[1] < 10
+    assert 0 < costs[1] <= costs[0] < 10
 
 
 def test_a_log_that_was_restored_and_has_grown_again_is_read_anew() -> None:

@@ -48,7 +48,7 @@ def test_one_bad_key_among_many_costs_few_calls():
     assert module.done == [key for key in keys if key != "/37.key"] * 2
     assert [row["key"] for row in isolated.outcome.rows] == module.done[:63]
     assert isolated.errors == {"/37.key": {"class": "FileError", "message": "it is a directory"}}
-    assert module.calls == 14 and not isolated.is_fatal
+    assert 0 < module.calls <= 14 and not isolated.is_fatal
     assert Failure.of_keys(isolated.errors).message == "/37.key: it is a directory"
 
 

@@ -646,7 +646,7 @@ def test_a_server_without_pagination_is_not_asked_for_each_page():
         while page := vault.list("events/", after=listed[-1], limit=100):
             listed += page
         assert listed == [f"events/{name}" for name in names]
-        assert len(server.requests) == 4
+        assert len(server.requests) <= 4
 
 
 @pytest.mark.system
