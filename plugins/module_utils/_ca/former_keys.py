@@ -222,6 +222,6 @@ def warn_of_shared_url(former: FormerKey, crl_url: str | None) -> list[str]:
                 f"crl_url: certificates of the CA's former key {former.ca.key_id[:16]}... name {crl_url} too, but a "
                 f"URL serves the CRL of only one key. Put {PLACEHOLDER} into crl_url, renew the new key's "
                 f"certificates, and keep publishing {former.records.path}/crl.der at the old URL (see "
-                "docs/reference/certificates.md, Former keys of a CA)"
+                "docs/reference/ca.md, Former keys of a CA)"
             ]
     return []

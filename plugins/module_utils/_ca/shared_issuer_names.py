@@ -37,7 +37,7 @@ def list_warnings(
                 f"crl_file has the CRLs of {len(keys)} keys of the CA {escape_controls(issuer.rfc4514_string())}. "
                 "Java and rustls cannot tell them apart, and reject valid certificates. If such a program reads the "
                 f"file, add {PLACEHOLDER} to that CA's names, and run provision and then rotate; for a root, declare a "
-                "new one instead (see docs/reference/certificates.md, Former keys of a CA)"
+                "new one instead (see docs/reference/ca.md, Former keys of a CA)"
             )
     return warnings
 

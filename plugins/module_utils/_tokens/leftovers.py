@@ -8,7 +8,8 @@ is pulled out in between keeps the entry. OpenSC never destroys such an entry, a
 The entry then refers to that key, and destroying the entry would destroy the key. So an object with the label REMOVED
 is destroyed only after it has been shown to refer to its own key (``token_key_match.require_safe_to_destroy``).
 
-If the entry is a certificate, hsm_certificate may fail with GeneralError. docs/reference/tokens.md has the repair.
+If the entry is a certificate, hsm_certificate may fail with GeneralError.
+docs/reference/token-devices.md has the repair.
 """
 
 from __future__ import annotations

@@ -154,7 +154,7 @@ def load(path: str) -> Any:
             ) from error
         raise TokenLibraryError(
             f"uri: the PKCS#11 library {path} failed to initialise ({get_error_name(error)}); check the environment "
-            "variables and services that it needs (docs/reference/tokens.md)"
+            "variables and services that it needs (docs/reference/token-devices.md)"
         ) from error
 
 

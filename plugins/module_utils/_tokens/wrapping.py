@@ -93,7 +93,7 @@ class Wrapper:
         raise NotWrappable(
             f"the token {self._label!r} cannot wrap the key {name} ({reasons}), so it can never be archived from "
             "there. Generate a new key that is extractable and of a type that the token can wrap "
-            "(docs/reference/tokens.md)"
+            "(docs/reference/token-devices.md)"
         )
 
     def wrap_to(self, session_key: Any, public_key: bytes) -> tuple[str, bytes]:

@@ -119,7 +119,7 @@ class DeclaredKey(TypedDict, total=False):
     issuer: Annotated[
         Union[dict[str, Any], str, bool],
         Option(
-            "The [CA](certificates.md#issuers) that certifies this key, `self_signed`, or `false` for none.",
+            "The [CA](issuers.md) that certifies this key, `self_signed`, or `false` for none.",
             ["key_certificate", "key_rotation"],
             "common",
             default="`keyops_issuer`",
@@ -198,13 +198,12 @@ class DeclaredKey(TypedDict, total=False):
             "common",
         ),
     ]
-    state: Annotated[
-        str, Option("`absent` [removes the key](usage.md#removing-or-replacing-a-key).", ["private_key"], "replacement")
-    ]
+    state: Annotated[str, Option("`absent` [removes the key](removal.md).", ["private_key"], "replacement")]
     regenerate: Annotated[
         str,
         Option(
-            "[When to replace](usage.md#existing-keys-and-regenerate) an existing key that does not match the item.",
+            "[When to replace](key-files.md#existing-keys-and-regenerate) an existing key that does not "
+            "match the item.",
             ["private_key"],
             "replacement",
         ),
@@ -340,7 +339,7 @@ class DeclaredKey(TypedDict, total=False):
     shared_hsm: Annotated[
         str,
         Option(
-            "A name for the HSM on which [several hosts share](tokens.md#keys-that-several-hosts-use) this key.",
+            "A name for the HSM on which [several hosts share](shared-hsm.md) this key.",
             ["private_key", "key_rotation"],
             "tokens",
         ),
@@ -413,11 +412,11 @@ class DeclaredKey(TypedDict, total=False):
     certificate_authority: Annotated[bool, Option("Request a CA certificate.", ["csr"], "request")]
     path_length: Annotated[
         int,
-        Option("How many levels of CAs may be [below this CA](certificates.md#limits-of-a-ca).", ["csr"], "request"),
+        Option("How many levels of CAs may be [below this CA](ca.md#limits-of-a-ca).", ["csr"], "request"),
     ]
     name_constraints: Annotated[
         dict[str, Any],
-        Option("The `permitted` and `excluded` [names of a CA](certificates.md#limits-of-a-ca).", ["csr"], "request"),
+        Option("The `permitted` and `excluded` [names of a CA](ca.md#limits-of-a-ca).", ["csr"], "request"),
     ]
     tls_feature: Annotated[list[str], Option("`[status_request]` requests OCSP Must-Staple.", ["csr"], "request")]
     challenge_password: Annotated[str, Option("The enrolment password for SCEP and NDES.", ["csr"], "request")]

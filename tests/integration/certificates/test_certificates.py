@@ -35,12 +35,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
 
 DOCS = Path(__file__).parents[3] / "docs"
-PAGE, ROTATION = DOCS / "reference/certificates.md", DOCS / "reference/rotation.md"
+CERTIFICATES = DOCS / "reference/certificates.md"
+ISSUERS = DOCS / "reference/issuers.md"
+ROTATION = DOCS / "reference/rotation.md"
 
 
-def blocks(kind: str) -> list[str]:
+def blocks(page: Path, kind: str) -> list[str]:
     """The examples of the page."""
-    return re.findall(rf"^```{kind}\n(.*?)^```$", PAGE.read_text(), re.DOTALL | re.MULTILINE)
+    return re.findall(rf"^```{kind}\n(.*?)^```$", page.read_text(), re.DOTALL | re.MULTILINE)
 
 
 @pytest.fixture(name="scene", scope="module")
@@ -118,13 +120,13 @@ def test_provision_then_rotate_with_an_authority(
 
 
 def test_the_example(tmp_path: Path) -> None:
-    script = blocks("bash")[0]
+    script = blocks(CERTIFICATES, "bash")[0]
     done = subprocess.run(["bash", "-c", script], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0 and "keys/web.pem: OK" in done.stdout, done.stdout + done.stderr
 
 
 def test_the_issuers_of_the_page_are_issuers() -> None:
-    examples = [yaml.safe_load(text.replace("{{ inventory_dir }}", "/inventory")) for text in blocks("yaml")]
+    examples = [yaml.safe_load(text.replace("{{ inventory_dir }}", "/inventory")) for text in blocks(ISSUERS, "yaml")]
     named = [example["keyops_issuer"] for example in examples if "keyops_issuer" in example]
     assert named[0] == "self_signed"
     assert [next(iter(issuer)) for issuer in named[1:]] == ["authority", "pki", "pki", "tasks"]
@@ -211,7 +213,7 @@ def test_cmp_and_a_challenge_password(scene: story.Scene, chain: tuple[CaFiles, 
     mock = (
         f"-use_mock_srv, -srv_ref, ca, -srv_secret, 'file:{scene.folder}/secret', -rsp_cert, {scene.folder}/answer.pem"
     )
-    (example,) = (text for text in blocks("yaml") if text.startswith("# cmp.yml"))
+    (example,) = (text for text in blocks(ISSUERS, "yaml") if text.startswith("# cmp.yml"))
     tasks = scene.folder / "cmp.yml"
     tasks.write_text(example.replace('-server, "{{ cmp_url }}"', f"{mock}, -rsp_extracerts, {middle.certificate}"))
     item["request"]["challenge_password"] = password
@@ -272,7 +274,7 @@ def _cluster(scene: story.Scene) -> Iterator[Cluster]:
         cluster.root("POST", "sys/mounts/pki", {"type": "pki", "config": {"max_lease_ttl": "87600h"}})
         cluster.root("POST", "pki/root/generate/internal", {"common_name": "Engine", "ttl": "87600h", "key_type": "ec"})
         trier = PermissionTester(cluster, "pki")
-        (roles,) = [block for block in blocks("console") if "bao write pki/roles/" in block]
+        (roles,) = [block for block in blocks(ISSUERS, "console") if "bao write pki/roles/" in block]
         for command in re.findall(r"^bao (.*)$", roles.replace("\\\n", " "), re.MULTILINE):
             done = trier.bao(trier.root, *shlex.split(command))
             assert done.code == 0, done.errors

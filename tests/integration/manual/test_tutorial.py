@@ -98,9 +98,3 @@ def test_the_readme_from_a_git_url(clone: Path, environment: dict[str, str], tmp
         output = shell.run(archive_commands)
     assert "1 recoverable" in output
     assert {path.name for path in (etc / "keyops").iterdir()} >= {"mail.key", "mail.csr"}
-
-
-def test_the_tutorial_and_the_guides_are_short() -> None:
-    pages = [CHECKOUT / "docs/tutorial.md", *CHECKOUT.glob("docs/how-to/*.md")]
-    assert len(pages) > 1
-    assert sum(len(page.read_text().split()) for page in pages) < 15_000

@@ -4,7 +4,7 @@
 
 """openCryptoki with its daemon and a TPM 2.0 (swtpm) as tokens: made, looked at, probed, keys on them, pulled away.
 
-What they cannot do is refused with its own error; docs/reference/tokens.md says the same.
+What they cannot do is refused with its own error; docs/reference/token-devices.md says the same.
 """
 
 from __future__ import annotations

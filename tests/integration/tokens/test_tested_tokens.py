@@ -90,5 +90,5 @@ def test_the_table_shows_the_report_and_the_token_is_unchanged(tmp_path: Path, n
         (rotation,) = [row for row in rows if (row["usage"], row["operation"]) == ("key_transport", "rotation")]
         assert "the token cannot wrap keys" in rotation["detail"]
 
-    lines = read_sections("docs/reference/tokens.md")["Kinds of tokens"].splitlines()
+    lines = read_sections("docs/reference/token-devices.md")["Kinds of tokens"].splitlines()
     assert [line for line in lines if line.startswith(f"| {name} | `")] == table_rows

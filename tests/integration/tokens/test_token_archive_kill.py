@@ -87,7 +87,7 @@ class Round:
         shutil.copytree(self.kept, self.folder)
 
     def mend_tokens(self) -> None:
-        """SoftHSM itself empties ``token.object`` when it is killed in a login (docs/reference/tokens.md)."""
+        """SoftHSM itself empties ``token.object`` when it is killed in a login (docs/reference/token-devices.md)."""
         for path in self.folder.rglob("token.object"):
             if not path.read_bytes():
                 shutil.copyfile(self.kept / path.relative_to(self.folder), path)

@@ -97,7 +97,7 @@ def test_kill_at_any_moment(host: TokenHost, tmp_path: Path) -> None:
     """Generate, replace and remove, each killed; no private key without its public half, and the next run heals.
 
     SoftHSM 2.6.1 itself loses a token when it is killed while it logs in, because it writes ``token.object`` in place
-    (tokens.md). No caller can prevent that: then the file is put back from a copy, as its owner would have to.
+    (token-devices.md). No caller can prevent that: then the file is put back from a copy, as its owner would have to.
     """
     (token_file,) = (tmp_path / "hsm" / "tokens").glob("*/token.object")
     copy = token_file.read_bytes()

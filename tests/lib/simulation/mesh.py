@@ -149,7 +149,7 @@ class Mesh:
         return abandoned
 
     def move_files(self, target: Host) -> None:
-        """Bring the files that a host awaits, as certificates.md lists them, unless it has generated keys meanwhile."""
+        """Bring the files that a host awaits, as ca.md lists them, unless it has generated keys meanwhile."""
         source = self.awaited_files.pop(target, None)
         if source is None or any(target.keys_dir.glob("*.key")):
             return

@@ -47,7 +47,7 @@ THROUGH_MEMORY = {"through_memory": True}
 ALSO_DECRYPTS = {"accept_findings": ["signing_key_does_not_decrypt"]}
 UNARCHIVED = {"archive": False, "require_receipt": False}
 ALSO_SIGNS = {**UNARCHIVED, "accept_findings": ["decryption_key_does_not_sign"]}
-#: What each device's rehearsal reports as possible (docs/reference/tokens.md), with the options that it needs.
+#: What each device's rehearsal reports as possible (docs/reference/token-devices.md), with the options that it needs.
 DEVICE_CASES = [
     pytest.param(devices.yubihsm, "authentication", "ec-p256", {}, id="yubihsm-ec-signing"),
     pytest.param(devices.yubihsm, "authentication", "rsa-2048", {}, id="yubihsm-rsa-signing"),
