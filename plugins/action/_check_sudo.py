@@ -6,13 +6,13 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._check_sudo import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules._check_sudo import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, sudo_settings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..module_utils._errors import HostError
+from ..module_utils._protocol._check_sudo import Options
+from ..module_utils._protocol.common import TaskResult
+from ..modules._check_sudo import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards, sudo_settings
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 
 
 class ActionModule(LifecycleAction):

@@ -6,12 +6,12 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._check_wrapper import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules._check_wrapper import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_action import InventoryAction
+from ..module_utils._protocol._check_wrapper import Options
+from ..module_utils._protocol.common import TaskResult
+from ..modules._check_wrapper import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

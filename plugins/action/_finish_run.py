@@ -9,20 +9,15 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._finish_run import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules._finish_run import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import evaluate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import (
-    job_artifact,
-    job_result,
-    play_hosts,
-    summary,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import inventory_mistakes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_action import InventoryAction
+from ..module_utils._protocol._finish_run import Options
+from ..module_utils._protocol.common import TaskResult
+from ..modules._finish_run import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.ansible_internals import evaluate
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._report import job_artifact, job_result, play_hosts, summary
+from ..plugin_utils._validation import inventory_mistakes
+from ..plugin_utils._validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

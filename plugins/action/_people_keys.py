@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import MATCH_VAULT
-from ansible_collections.keyops.lifecycle.plugins.modules import provisioned_keys
-from ansible_collections.keyops.lifecycle.plugins.modules._people_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import StationVaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks._people_keys import run
+from ..module_utils._errors import OptionError
+from ..module_utils._protocol import _people_keys as protocol
+from ..module_utils._protocol.common import ArgumentSpec
+from ..module_utils._protocol.vault_match import MATCH_VAULT
+from ..modules import provisioned_keys
+from ..modules._people_keys import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._archive.vault_guard import StationVaultGuard
+from ..plugin_utils._tasks._people_keys import run
 
 _READ_LATER = ("people", "columns", "keys", "issuer", "page_text", "trusted_roots")
 _OWN_STEPS = (protocol.INSPECT.name, protocol.PACK.name, protocol.CHANGE.name, MATCH_VAULT.name)

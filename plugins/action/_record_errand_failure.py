@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules._record_errand_failure import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import running
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Board
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.step_action import CallingAction
+from ..module_utils._protocol.common import TaskResult
+from ..modules._record_errand_failure import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.play_access import PlayAccess
+from ..plugin_utils._errands import running
+from ..plugin_utils._errands.board import Board
+from ..plugin_utils._routines.step_action import CallingAction
 
 
 class ActionModule(CallingAction):

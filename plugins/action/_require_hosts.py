@@ -6,13 +6,13 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._require_hosts import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules._require_hosts import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, required_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import job_artifact, job_result
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_action import InventoryAction
+from ..module_utils._protocol._require_hosts import Options
+from ..module_utils._protocol.common import TaskResult
+from ..modules._require_hosts import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards, required_hosts
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._report import job_artifact, job_result
+from ..plugin_utils._validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

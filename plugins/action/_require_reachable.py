@@ -6,12 +6,12 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._require_reachable import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules._require_reachable import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, repeated_failures
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..module_utils._protocol._require_reachable import Options
+from ..module_utils._protocol.common import TaskResult
+from ..modules._require_reachable import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards, repeated_failures
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 
 
 class ActionModule(LifecycleAction):

@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.modules._rotate import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.rotate import Rotate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.step_action import StepAction
+from ..modules._rotate import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._routines.rotate import Rotate
+from ..plugin_utils._routines.step_action import StepAction
 
 
 class ActionModule(StepAction):

@@ -6,14 +6,14 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._sample_hosts import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules._sample_hosts import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, host_samples
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import inventory_mistakes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_action import InventoryAction
+from ..module_utils._protocol._sample_hosts import Options
+from ..module_utils._protocol.common import TaskResult
+from ..modules._sample_hosts import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards, host_samples
+from ..plugin_utils._ansible.ansible_internals import read_host_variables
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._validation import inventory_mistakes
+from ..plugin_utils._validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.modules._serve import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.serve import Serve
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.step_action import StepAction
+from ..modules._serve import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._routines.serve import Serve
+from ..plugin_utils._routines.step_action import StepAction
 
 
 class ActionModule(StepAction):

@@ -6,13 +6,13 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._start_result import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules._start_result import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import job_artifact
+from ..module_utils._protocol._start_result import Options
+from ..module_utils._protocol.common import TaskResult
+from ..modules._start_result import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._report import job_artifact
 
 
 class ActionModule(LifecycleAction):

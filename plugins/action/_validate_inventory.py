@@ -6,14 +6,14 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._validate_inventory import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules._validate_inventory import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks._validate_inventory import run
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_action import InventoryAction
+from ..module_utils._protocol._validate_inventory import Options
+from ..module_utils._protocol.common import TaskResult
+from ..modules._validate_inventory import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.ansible_internals import read_host_variables
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._tasks._validate_inventory import run
+from ..plugin_utils._validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

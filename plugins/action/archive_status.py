@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.modules.archive_status import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultInfoAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.archive_status import run
+from ..modules.archive_status import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.vault_actions import VaultInfoAction
+from ..plugin_utils._tasks.archive_status import run
 
 
 class ActionModule(VaultInfoAction):

@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.modules.deposit_verification import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_verification import run
+from ..modules.deposit_verification import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._tasks.deposit_verification import run
 
 
 class ActionModule(LifecycleAction):

@@ -6,11 +6,11 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.modules.disk_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.disk_keys import run
+from ..modules.disk_keys import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._disks.disk_guard import DiskVaultGuard
+from ..plugin_utils._tasks.disk_keys import run
 
 
 class ActionModule(LifecycleAction):

@@ -9,15 +9,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import Options
-from ansible_collections.keyops.lifecycle.plugins.modules.fleet_audit import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_registered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.fleet_audit import run
+from ..module_utils._errors import OptionError
+from ..module_utils._protocol.common import TaskResult
+from ..module_utils._protocol.fleet_audit import Options
+from ..modules.fleet_audit import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.ansible_internals import read_registered
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._tasks.fleet_audit import run
 
 #: Options that are left out of the result: they are large, and may contain passphrases from ``keyops_keys``.
 _NOT_SHOWN = ("gathered", "declared", "tokens", "renewal")

@@ -6,14 +6,14 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import Options
-from ansible_collections.keyops.lifecycle.plugins.modules.handover_completion import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_policies import HostPolicies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.handover_completion import run
+from ..module_utils._protocol.common import TaskResult
+from ..module_utils._protocol.handover_completion import Options
+from ..modules.handover_completion import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.host_policies import HostPolicies
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._tasks.handover_completion import run
 
 
 class ActionModule(LifecycleAction):

@@ -6,22 +6,18 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import Options
-from ansible_collections.keyops.lifecycle.plugins.modules.host_retirement import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards, host_samples
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    evaluate,
-    iterate_host_variables,
-    read_host_variables,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.foreign_keys import Inventory
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.host_retirement import run
+from ..module_utils._protocol.common import TaskResult
+from ..module_utils._protocol.host_retirement import Options
+from ..modules.host_retirement import ARGUMENT_SPEC
+from ..plugin_utils._ansible import fact_names, guards, host_samples
+from ..plugin_utils._ansible.ansible_internals import evaluate, iterate_host_variables, read_host_variables
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._archive.vault_guard import VaultGuard
+from ..plugin_utils._incidents.foreign_keys import Inventory
+from ..plugin_utils._items import declarations
+from ..plugin_utils._items.declarations import Declaration
+from ..plugin_utils._tasks.host_retirement import run
 
 _LOCAL_CONNECTIONS = ("local", "ansible.builtin.local")
 _SSH_PORT = 22

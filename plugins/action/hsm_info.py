@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMissing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules.hsm_info import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_issuers import DeclaredIssuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..module_utils._errors import TokenMissing
+from ..module_utils._protocol.common import TaskResult
+from ..modules.hsm_info import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.declared_issuers import DeclaredIssuers
+from ..plugin_utils._ansible.host_reply import HostFailed
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 
 
 class ActionModule(LifecycleAction):

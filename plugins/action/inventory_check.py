@@ -6,13 +6,13 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.inventory_check import Options
-from ansible_collections.keyops.lifecycle.plugins.modules.inventory_check import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, host_patterns
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import inventory_mistakes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_action import InventoryAction
+from ..module_utils._protocol.common import TaskResult
+from ..module_utils._protocol.inventory_check import Options
+from ..modules.inventory_check import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards, host_patterns
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._validation import inventory_mistakes
+from ..plugin_utils._validation.inventory_action import InventoryAction
 
 
 class ActionModule(InventoryAction):

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules.key_archive import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.vault_guard import VaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_archive import run
+from ..module_utils._protocol.common import TaskResult
+from ..modules.key_archive import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._ansible.variable_scope import VariableScope
+from ..plugin_utils._archive.vault_guard import VaultGuard
+from ..plugin_utils._tasks.key_archive import run
 
 #: The options of an item that show whether it is a signing key in a file.
 _SELECTING_OPTIONS = ("key", "usage", "purpose", "algorithm", "state")
@@ -35,8 +35,8 @@ class ActionModule(LifecycleAction):
         if not task.params["_registers_declared"]:
             return run(task)
         # Not at the top: the schema of keyops_keys is slow to load, and only the role needs it here.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+        from ..plugin_utils._archive import key_locations
+        from ..plugin_utils._items import declarations
 
         declared = VariableScope(self._templar, self._variables).read_items("__keyops_keys", _SELECTING_OPTIONS)
         return run(task, key_locations.list_signing_files(declarations.read(declared)))

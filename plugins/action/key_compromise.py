@@ -9,23 +9,20 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_compromise import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.modules.key_compromise import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    iterate_host_variables,
-    read_host_variables,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import failed_replacements
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_compromise import run
+from ..module_utils._errors import OptionError
+from ..module_utils._protocol.common import TaskResult
+from ..module_utils._protocol.key_compromise import Options
+from ..module_utils._remedies import offer
+from ..modules.key_compromise import ARGUMENT_SPEC
+from ..plugin_utils._ansible import fact_names, guards
+from ..plugin_utils._ansible.ansible_internals import iterate_host_variables, read_host_variables
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._ansible.variable_scope import VariableScope
+from ..plugin_utils._incidents import failed_replacements
+from ..plugin_utils._items import declarations
+from ..plugin_utils._owners import declared_owners
+from ..plugin_utils._tasks.key_compromise import run
 
 
 class ActionModule(LifecycleAction):

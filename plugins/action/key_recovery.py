@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.modules.key_recovery import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_recovery import run
+from ..modules.key_recovery import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._tasks.key_recovery import run
 
 
 class ActionModule(LifecycleAction):

@@ -10,16 +10,16 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import Options
-from ansible_collections.keyops.lifecycle.plugins.modules.key_services import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads, service_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_services import run
+from ..module_utils._formats.names import escape_controls
+from ..module_utils._protocol.common import TaskResult
+from ..module_utils._protocol.key_services import Options
+from ..modules.key_services import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.host_reply import HostFailed
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._provisioning import service_reloads, service_states
+from ..plugin_utils._tasks.key_services import run
 
 
 class ActionModule(LifecycleAction):

@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.modules.lost_key_info import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.lost_key_info import run
+from ..modules.lost_key_info import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._tasks.lost_key_info import run
 
 
 class ActionModule(LifecycleAction):

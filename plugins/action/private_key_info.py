@@ -8,17 +8,17 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import Options
-from ansible_collections.keyops.lifecycle.plugins.modules.private_key_info import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards, validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import search_scope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.private_key_info import run
+from ..module_utils import _options
+from ..module_utils._protocol.common import TaskResult
+from ..module_utils._protocol.private_key_info import Options
+from ..modules.private_key_info import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards, validation
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.disk_variable import DiskVariable
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._disks import declared_disks
+from ..plugin_utils._host_survey import search_scope
+from ..plugin_utils._tasks.private_key_info import run
 
 
 class ActionModule(LifecycleAction):

@@ -10,17 +10,17 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules.provisioned_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import DeclaredCas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.provisioned_keys import run
+from ..module_utils._protocol.common import TaskResult
+from ..modules.provisioned_keys import ARGUMENT_SPEC
+from ..plugin_utils._ansible import fact_names, guards
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.declared_cas import DeclaredCas
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._declaration import declared_keys
+from ..plugin_utils._disks.disk_guard import DiskVaultGuard
+from ..plugin_utils._items import declarations, unknown_names
+from ..plugin_utils._items.declarations import Declaration
+from ..plugin_utils._tasks.provisioned_keys import run
 
 
 class ActionModule(LifecycleAction):

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.modules.recovery_request import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import requested_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.recovery_request import run
+from ..modules.recovery_request import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._declaration import requested_keys
+from ..plugin_utils._tasks.recovery_request import run
 
 
 class ActionModule(LifecycleAction):

@@ -10,32 +10,23 @@ from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.modules.rotated_keys import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, guards, run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    evaluate,
-    iterate_host_variables,
-    read_registered,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import AnyHostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import (
-    HostUnreachable,
-    LifecycleAction,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_guard import DiskVaultGuard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
-    rotation_peers,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import rotated_keys
+from ..module_utils._errors import OptionError
+from ..module_utils._protocol.common import TaskResult
+from ..modules.rotated_keys import ARGUMENT_SPEC
+from ..plugin_utils._ansible import fact_names, guards, run_notes
+from ..plugin_utils._ansible.ansible_internals import evaluate, iterate_host_variables, read_registered
+from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._ansible.disk_variable import DiskVariable
+from ..plugin_utils._ansible.host_reply import AnyHostReply
+from ..plugin_utils._ansible.lifecycle_action import HostUnreachable, LifecycleAction
+from ..plugin_utils._certificates import absent_cas
+from ..plugin_utils._declaration import declared_keys
+from ..plugin_utils._disks.disk_guard import DiskVaultGuard
+from ..plugin_utils._items import declarations, unknown_names
+from ..plugin_utils._items.declarations import Declaration
+from ..plugin_utils._rotation import rotation_peers
+from ..plugin_utils._rotation.rotation_peers import Peers
+from ..plugin_utils._tasks import rotated_keys
 
 #: The variable in which the role rotate registers this module's result.
 _RESULT = "keyops_rotation"

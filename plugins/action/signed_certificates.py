@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.modules.signed_certificates import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.signed_certificates import run
+from ..modules.signed_certificates import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._certificates import absent_cas
+from ..plugin_utils._tasks.signed_certificates import run
 
 
 class ActionModule(LifecycleAction):

@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.modules.vault_certificates import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultServerAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_certificates import run
+from ..modules.vault_certificates import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.vault_actions import VaultServerAction
+from ..plugin_utils._tasks.vault_certificates import run
 
 
 class ActionModule(VaultServerAction):

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.modules.vault_migration import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_migration import run
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, describe_address
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ..modules.vault_migration import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._tasks.vault_migration import run
+from ..plugin_utils._vault.named import NamedVault, describe_address
+from ..plugin_utils._vault.open import open_vault
 
 
 class ActionModule(LifecycleAction):

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
-from ansible_collections.keyops.lifecycle.plugins.modules.vault_settings import ARGUMENT_SPEC
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.vault_actions import VaultServerAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.vault_settings import run
+from ..module_utils import _masking
+from ..modules.vault_settings import ARGUMENT_SPEC
+from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible.vault_actions import VaultServerAction
+from ..plugin_utils._tasks.vault_settings import run
 
 
 class ActionModule(VaultServerAction):

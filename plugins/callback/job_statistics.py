@@ -42,14 +42,8 @@ from typing import Any
 
 from ansible.plugins.callback import CallbackBase
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    get_callback_host,
-    unpack_callback_result,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.job_statistics import (
-    Statistics,
-    name_counted_module,
-)
+from ..plugin_utils._ansible.ansible_internals import get_callback_host, unpack_callback_result
+from ..plugin_utils._ansible.job_statistics import Statistics, name_counted_module
 
 
 class CallbackModule(CallbackBase):

@@ -6,13 +6,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.doc_fragments import (
-    csr,
-    key_archive,
-    key_certificate,
-    key_services,
-    private_key,
-)
+from . import csr, key_archive, key_certificate, key_services, private_key
 
 
 def _rename_option(fragment: type, name: str) -> str:

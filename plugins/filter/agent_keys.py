@@ -65,7 +65,7 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ..module_utils._stores.location import KeyLocation
 
 
 def agent_keys(

@@ -40,7 +40,7 @@ _value:
 
 from collections.abc import Callable, Collection
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
+from ..plugin_utils._ansible import named_hosts
 
 
 def assigned_hosts(names: object, available: Collection[str]) -> dict[str, list[str]]:

@@ -56,7 +56,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import HistoryEntry, Outcome
+from ..module_utils._protocol.fleet_audit import HistoryEntry, Outcome
 
 _FORMS = ("page", "sarif", "metrics", "cbom", "junit")
 
@@ -74,12 +74,12 @@ def audit_report(
         AnsibleFilterError: The form is unknown, or the value is not an audit result of this version.
     """
     # Imported here: Ansible loads all filters together, and these modules would add about 250 ms to every run.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.audit_outcome import FORMAT
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_cbom import build_cbom
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_junit import stream_junit
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
+    from ..plugin_utils._audit.audit_outcome import FORMAT
+    from ..plugin_utils._report.audit_cbom import build_cbom
+    from ..plugin_utils._report.audit_junit import stream_junit
+    from ..plugin_utils._report.audit_metrics import render_metrics
+    from ..plugin_utils._report.audit_sarif import build_sarif
+    from ..plugin_utils._report.report_page import render_page
 
     if form not in _FORMS:
         raise AnsibleFilterError(f"audit_report: form must be one of {', '.join(_FORMS)}, not {form!r}")

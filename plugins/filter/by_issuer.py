@@ -58,10 +58,10 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_replies, issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ..module_utils._errors import OptionError
+from ..plugin_utils._certificates import issuer_replies, issuers
+from ..plugin_utils._declaration import declared_keys
+from ..plugin_utils._items import declarations
 
 
 def by_issuer(

@@ -59,7 +59,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_replies
+from ..plugin_utils._certificates import issuer_replies
 
 
 def ca_batches(

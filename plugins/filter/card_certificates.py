@@ -47,11 +47,11 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ..module_utils._errors import KeyopsError
+from ..module_utils._stores.location import TOKEN
+from ..module_utils._tokens import uri as uris
+from ..plugin_utils._certificates import issuers
+from ..plugin_utils._items.declarations import Declaration
 
 
 def card_certificates(

@@ -44,8 +44,8 @@ from collections.abc import Callable, Sequence
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
+from ..module_utils._errors import OptionError
+from ..plugin_utils._ansible import controller_paths
 
 
 def resolve_path(value: object, search_path: Sequence[str] | None = None) -> object:

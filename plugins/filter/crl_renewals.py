@@ -52,13 +52,10 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.crl_renewals import (
-    Renewal,
-    list_renewals,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ..module_utils._errors import OptionError
+from ..plugin_utils._certificates.crl_renewals import Renewal, list_renewals
+from ..plugin_utils._declaration import declared_keys
+from ..plugin_utils._items import declarations
 
 
 def crl_renewals(

@@ -50,9 +50,9 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_register import SIGNING_USAGES
+from ..plugin_utils._items import declarations
+from ..plugin_utils._items.declarations import Declaration
+from ..plugin_utils._ledger.signing_register import SIGNING_USAGES
 
 
 def delivered_keys(

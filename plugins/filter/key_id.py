@@ -39,9 +39,9 @@ from collections.abc import Callable
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ssh
+from ..module_utils._errors import FormatError
+from ..module_utils._keys import der, identity, pem
+from ..module_utils._usage import ssh
 
 _EXPECTED = "give one public key, certificate or CSR in PEM format, or one line with an SSH public key"
 

@@ -43,8 +43,8 @@ _value:
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_locations import list_locations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ..plugin_utils._archive.key_locations import list_locations
+from ..plugin_utils._items.declarations import Declaration
 
 
 def key_locations(keys: Iterable[Mapping[str, Any]]) -> list[dict[str, Any]]:

@@ -62,9 +62,9 @@ from typing import Any
 from ansible.errors import AnsibleFilterError
 from ansible.utils.display import Display
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ..module_utils._errors import OptionError
+from ..plugin_utils._declaration import declared_keys
+from ..plugin_utils._items.key_schema import DeclaredKey
 
 
 def key_options(

@@ -42,9 +42,9 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
+from ..module_utils._errors import FormatError
+from ..module_utils._protocol.issuer_types import RevocationRow
+from ..plugin_utils._certificates import revocation_outcomes
 
 
 def merged_revocations(attempts: list[dict[str, Any]]) -> list[RevocationRow]:

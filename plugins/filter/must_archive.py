@@ -52,9 +52,9 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from ..module_utils._errors import OptionError
+from ..plugin_utils._declaration import required_archives
+from ..plugin_utils._items import declarations
 
 
 def must_archive(

@@ -43,7 +43,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
+from ..plugin_utils._ansible import controller_paths
 
 
 def output_problems(directories: Mapping[str, object], sources: Sequence[str]) -> list[str]:

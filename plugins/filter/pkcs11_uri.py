@@ -45,8 +45,8 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+from ..module_utils._errors import KeyReferenceError
+from ..module_utils._tokens import uri
 
 
 def pkcs11_uri(value: str) -> dict[str, Any]:

@@ -62,10 +62,10 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._receipts import normalize_location
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
+from ..module_utils._receipts import normalize_location
+from ..module_utils._stores import spellings
+from ..module_utils._stores.location import KeyLocation
+from ..plugin_utils._declaration import derived_items
 
 _PKCS12 = re.compile(r"[.](p12|pfx)(#|$)", re.IGNORECASE)
 

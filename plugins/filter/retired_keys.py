@@ -49,8 +49,8 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_removal_item
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ..plugin_utils._declaration.derived_items import build_removal_item
+from ..plugin_utils._items.declarations import Declaration
 
 
 def retired_keys(

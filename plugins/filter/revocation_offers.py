@@ -62,7 +62,7 @@ _value:
 
 from collections.abc import Callable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_offers import build
+from ..plugin_utils._certificates.revocation_offers import build
 
 
 def revocation_offers(

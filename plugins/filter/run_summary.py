@@ -59,7 +59,7 @@ _value:
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import play_hosts, summary
+from ..plugin_utils._report import play_hosts, summary
 
 
 def run_summary(

@@ -42,7 +42,7 @@ _value:
 
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
+from ..plugin_utils._vault.suggestion import list_unknown
 
 
 class FilterModule:

@@ -64,9 +64,9 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants, issuer_replies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_waiting_item
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ..plugin_utils._certificates import ca_dependants, issuer_replies
+from ..plugin_utils._declaration.derived_items import build_waiting_item
+from ..plugin_utils._items.declarations import Declaration
 
 
 def waiting_keys(

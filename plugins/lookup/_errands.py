@@ -39,8 +39,8 @@ from typing import Any
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import running
+from ..module_utils._errors import StateError
+from ..plugin_utils._errands import running
 
 
 class LookupModule(LookupBase):

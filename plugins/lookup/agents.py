@@ -54,7 +54,7 @@ from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 from ansible.utils.display import Display
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import agent_files, controller_paths
+from ..plugin_utils._ansible import agent_files, controller_paths
 
 _MEMBERS = {"name", "encryption_certificate", "signing_certificate", "wrapping_certificate", "post_quantum_certificate"}
 

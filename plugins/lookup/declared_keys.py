@@ -50,10 +50,10 @@ from typing import Any
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
+from ..module_utils._errors import OptionError
+from ..plugin_utils._ansible import fact_names
+from ..plugin_utils._ansible.ansible_internals import read_host_variables
+from ..plugin_utils._ansible.disk_variable import DiskVariable
 
 
 class LookupModule(LookupBase):

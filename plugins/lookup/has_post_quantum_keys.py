@@ -35,10 +35,10 @@ from typing import Any
 
 from ansible.plugins.lookup import LookupBase
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ..module_utils._algorithms import is_post_quantum
+from ..module_utils._errors import OptionError
+from ..plugin_utils._ansible import fact_names
+from ..plugin_utils._ansible.variable_scope import VariableScope
 
 
 class LookupModule(LookupBase):

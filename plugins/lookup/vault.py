@@ -53,8 +53,8 @@ from typing import Any
 from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import vault_selection
+from ..module_utils._errors import OptionError
+from ..plugin_utils._ansible import vault_selection
 
 
 class LookupModule(LookupBase):

@@ -17,7 +17,7 @@ from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError
+from ._errors import AlgorithmError
 
 SIGNING = ("signature", "certificate_signing", "authentication")
 NONSIGNING = ("key_transport", "key_agreement")

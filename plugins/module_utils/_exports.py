@@ -17,9 +17,9 @@ from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ._errors import FileError, FormatError, StateError
+from ._formats import canonical
+from ._fs import safe_files
 
 _FORMAT = "keyops-exported/1"
 _FIELDS = {"dest": str, "made": list}

@@ -15,11 +15,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    DataUnsupported,
-    record_missing_library,
-)
+from ._errors import AlgorithmUnavailable, DataUnsupported, record_missing_library
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm

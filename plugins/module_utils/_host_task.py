@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from ._protocol.common import Diff
+from ._protocol.step import ReplyT, RequestT, RowT, Step
 
 OptionsT_co = TypeVar("OptionsT_co", covariant=True)
 

@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.logins import Scope, Verdict
+from ._protocol.logins import Scope, Verdict
 
 
 class Token(Protocol):

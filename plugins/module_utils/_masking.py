@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ._protocol.common import ArgumentSpec
 
 #: The number of characters of a value that a message shows.
 _MAX_SHOWN_CHARACTERS = 80

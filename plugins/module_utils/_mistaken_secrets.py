@@ -15,9 +15,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from . import _masking
+from ._errors import OptionError
+from ._protocol.common import ArgumentSpec
 
 _LINE_BREAK_CAUSE = (
     "it contains a line break, such as the one that `echo TEXT | ansible-vault encrypt_string` or YAML's | appends"

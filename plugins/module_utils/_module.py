@@ -26,26 +26,13 @@ from typing import Any, Callable
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import (
-    _fips,
-    _logins,
-    _masking,
-    _options,
-    _predictions,
-    _remedies,
-    _supported,
-    _vault_match,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    KeyopsError,
-    require_libraries,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes, selinux_labels
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
+from . import _fips, _logins, _masking, _options, _predictions, _remedies, _supported, _vault_match
+from ._errors import AlgorithmUnavailable, KeyopsError, require_libraries
+from ._formats import canonical
+from ._fs import extended_attributes, selinux_labels
+from ._fs.safe_directories import explain_error
+from ._host_task import AnyFlowResult, HostTask
+from ._protocol.common import ArgumentSpec, TaskResult
 
 
 class _Module(AnsibleModule):

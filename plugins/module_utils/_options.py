@@ -5,8 +5,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ALGORITHMS, USAGES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ._algorithms import ALGORITHMS, USAGES
+from ._protocol.common import ArgumentSpec
 
 #: The action removes every option with these suboptions before it calls a host (``list_vault_options``).
 VAULT = {

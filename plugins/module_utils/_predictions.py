@@ -9,7 +9,7 @@ warning instead of an error.
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ._errors import KeyopsError
 
 #: The warnings as an ordered set, or None outside check mode.
 _state: dict[str, dict[str, None] | None] = {"warnings": None}

@@ -16,12 +16,12 @@ import os
 import re
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ._errors import FileError, FormatError, StateError
+from ._formats import age_locations, canonical
+from ._fs import safe_files
+from ._model import Receipt
+from ._stores import spellings
+from ._stores.location import KeyLocation
 
 _FORMAT_V1 = "keyops-receipt/1"
 _FORMAT_V2 = "keyops-receipt/2"

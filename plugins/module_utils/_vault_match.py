@@ -15,18 +15,13 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import (
-    MATCH_VAULT,
-    MatchReply,
-    MatchRequest,
-    ReportedReceipt,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from . import _receipts
+from ._errors import StateError
+from ._formats import age_locations
+from ._host_task import AnyFlowResult, FlowResult, HostTask
+from ._model import Receipt
+from ._protocol.vault_match import MATCH_VAULT, MatchReply, MatchRequest, ReportedReceipt
+from ._stores.location import KeyLocation
 
 STEP = MATCH_VAULT.name
 #: The member of the reply's relay that lists the heads, each as ``[number, digest]``.

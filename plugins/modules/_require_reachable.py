@@ -40,7 +40,7 @@ error_class:
   type: str
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
+from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {"cause": {"type": "raw", "required": True}}
 

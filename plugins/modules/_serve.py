@@ -36,8 +36,8 @@ error_class:
   type: str
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
+from ..module_utils import _options
+from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {**_options.ROUTINE_STEP}
 

@@ -44,7 +44,7 @@ error_class:
   type: str
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import fail_as_controller_only
+from ..module_utils._module import fail_as_controller_only
 
 ARGUMENT_SPEC = {
     "result_of": {"type": "str", "required": True},

@@ -120,7 +120,7 @@ error_class:
   sample: WrongPassphrase
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
     "signing_key": {"type": "str", "required": True, "no_log": False},
@@ -145,7 +145,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import agent_certificates
+    from ..module_utils._tasks import agent_certificates
 
     run_module(ARGUMENT_SPEC, agent_certificates.run, required_together=[("wrapping_request", "wrapping_certificate")])
 

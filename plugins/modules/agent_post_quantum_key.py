@@ -99,7 +99,7 @@ error_class:
   sample: MissingLibrary
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
     "key": {"type": "path", "required": True, "no_log": False},
@@ -118,7 +118,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import agent_post_quantum_key
+    from ..module_utils._tasks import agent_post_quantum_key
 
     run_module(ARGUMENT_SPEC, agent_post_quantum_key.run)
 

@@ -141,8 +141,8 @@ error_class:
   sample: NotArchivedRefused
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+from ..module_utils import _options
+from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {**_options.VAULT, **_options.STATE_DIR, **_options.POLICY, **_options.CSR_KEYS}
 
@@ -150,7 +150,7 @@ ARGUMENT_SPEC = {**_options.VAULT, **_options.STATE_DIR, **_options.POLICY, **_o
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import csr
+    from ..module_utils._tasks import csr
 
     run_module(ARGUMENT_SPEC, csr.run)
 

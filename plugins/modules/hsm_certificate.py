@@ -124,8 +124,8 @@ error_class:
   sample: KeyNotFound
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+from ..module_utils import _options
+from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
     **_options.STATE_DIR,
@@ -146,7 +146,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import hsm_certificate
+    from ..module_utils._tasks import hsm_certificate
 
     run_module(ARGUMENT_SPEC, hsm_certificate.run)
 

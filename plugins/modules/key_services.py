@@ -116,8 +116,8 @@ error_class:
   sample: FileError
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+from ..module_utils import _options
+from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
@@ -134,7 +134,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_services
+    from ..module_utils._tasks import key_services
 
     run_module(ARGUMENT_SPEC, key_services.run)
 

@@ -958,8 +958,8 @@ error_class:
   sample: KeyReferenceError
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+from ..module_utils import _options
+from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
@@ -1017,7 +1017,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
+    from ..module_utils._tasks import private_key_info
 
     run_module(ARGUMENT_SPEC, private_key_info.run)
 

@@ -95,7 +95,7 @@ error_class:
   sample: FileError
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
     "keys": {
@@ -117,7 +117,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_permissions
+    from ..module_utils._tasks import private_key_permissions
 
     run_module(ARGUMENT_SPEC, private_key_permissions.run)
 

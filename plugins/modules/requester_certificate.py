@@ -77,7 +77,7 @@ error_class:
   sample: WrongPassphrase
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
     "key": {"type": "str", "required": True, "no_log": False},
@@ -90,7 +90,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import requester_certificate
+    from ..module_utils._tasks import requester_certificate
 
     run_module(ARGUMENT_SPEC, requester_certificate.run)
 

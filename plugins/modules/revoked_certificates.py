@@ -131,8 +131,8 @@ error_class:
   sample: IssuerRefused
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+from ..module_utils import _options
+from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
     **_options.CA,
@@ -147,7 +147,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import revoked_certificates
+    from ..module_utils._tasks import revoked_certificates
 
     run_module(ARGUMENT_SPEC, revoked_certificates.run)
 

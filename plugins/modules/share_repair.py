@@ -221,8 +221,8 @@ error_class:
   type: str
 """
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_module
+from ..module_utils import _options
+from ..module_utils._module import run_module
 
 ARGUMENT_SPEC = {
     **_options.VAULT,
@@ -240,7 +240,7 @@ ARGUMENT_SPEC = {
 def main() -> None:
     """Run the module on the host."""
     # Imported here, because the controller imports this file only for its argument spec.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import share_repair
+    from ..module_utils._tasks import share_repair
 
     run_module(ARGUMENT_SPEC, share_repair.run)
 

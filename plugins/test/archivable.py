@@ -43,11 +43,11 @@ from collections.abc import Callable, Mapping
 
 from ansible.errors import AnsibleFilterError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, get_usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ..module_utils._algorithms import NONSIGNING, get_usages
+from ..module_utils._errors import OptionError
+from ..module_utils._options import USAGES
+from ..plugin_utils._items import typed
+from ..plugin_utils._items.declarations import Declaration
 
 
 def archivable(value: object) -> bool:

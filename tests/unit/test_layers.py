@@ -18,6 +18,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from harness.imports import parse
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
 
@@ -121,17 +122,23 @@ def files() -> list[Path]:
 def imported(path: Path) -> list[str]:
     """Full names of what a file imports, in functions and under conditions too."""
     names = []
-    for node in ast.walk(ast.parse(path.read_text())):
+    for node in ast.walk(parse(path)):
         if isinstance(node, ast.Import):
             names += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
-            assert node.level == 0, f"{path}: imports are absolute"
             names += [f"{node.module}.{alias.name}" for alias in node.names]
     return names
 
 
 def own(path: Path) -> list[str]:
     return [name[len(PREFIX) :] for name in imported(path) if name.startswith(PREFIX)]
+
+
+def test_own_imports_are_relative_and_are_seen() -> None:
+    assert not [path for path in files() if "from ansible_collections" in path.read_text()]
+    names = own(PLUGINS / "plugin_utils/_routines/routine.py")
+    assert {"plugin_utils._routines.run.Run", "plugin_utils._errands.order"} <= set(names)
+    assert "module_utils._errors.KeyopsError" in names
 
 
 @pytest.mark.system
@@ -234,7 +241,7 @@ def list_agent_imports() -> dict[Path, tuple[str, list[str]]]:
     imports = {}
     while waiting:
         path = waiting.pop()
-        names = list_run_time_imports(ast.parse(path.read_text()))
+        names = list_run_time_imports(parse(path))
         imports[path] = (f"{importers[path]} -> {path.name}", names)
         for name in names:
             file = PLUGINS / (name.removeprefix(PREFIX).replace(".", "/") + ".py")
@@ -382,7 +389,7 @@ def list_files_outside(*subjects: str) -> list[Path]:
 
 def list_used_members(path: Path, package: str) -> set[str]:
     """Return each ``module.member`` of a package that a file imports or uses, under whatever name."""
-    tree = ast.parse(path.read_text())
+    tree = parse(path)
     used = set()
     modules = {}
     for node in ast.walk(tree):

@@ -297,7 +297,7 @@ def _read_imports(tree: ast.AST) -> dict[str, str]:
         if isinstance(node, ast.Import):
             imports.update({alias.asname or alias.name: alias.name for alias in node.names})
         elif isinstance(node, ast.ImportFrom):
-            imports.update({alias.asname or alias.name: f"{node.module}.{alias.name}" for alias in node.names})
+            imports.update({alias.asname or alias.name: f"{node.module or ''}.{alias.name}" for alias in node.names})
     return imports
 
 

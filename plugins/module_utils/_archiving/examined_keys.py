@@ -9,14 +9,9 @@ import os
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_to_archive
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.keystore_passphrases import (
-    KeystorePassphrases,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import OpenStores
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .. import _receipts
+from .._certification import certificate_files
+from .._errors import (
     ArchiveRefusal,
     DeclaredUsageOnlyRefused,
     KeyopsError,
@@ -24,22 +19,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     UnknownUsageRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
-    KeyItem,
-    Options,
-    PresealedFacts,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import Findings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import (
-    check_archivable,
-    check_declared_usage,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.ssh import SshPaths
+from .._host_task import HostTask
+from .._keys import reference
+from .._model import KeyFacts, Receipt
+from .._protocol.key_archive import KeyItem, Options, PresealedFacts
+from .._usage import evidence_gathering as evidences
+from .._usage.directory_certificates import Findings
+from .._usage.eligibility import check_archivable, check_declared_usage
+from .._usage.key_evidence import Evidence
+from .._usage.ssh import SshPaths
+from . import keys_to_archive
+from .keystore_passphrases import KeystorePassphrases
+from .store import OpenStores
 
 #: Refusals for a lack of evidence, as opposed to evidence against the key.
 _LACK_OF_EVIDENCE = (UnknownUsageRefused, DeclaredUsageOnlyRefused)

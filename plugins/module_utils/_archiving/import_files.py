@@ -18,28 +18,16 @@ import unicodedata
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import import_list
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FileMissing,
-    FormatError,
-    KeyopsError,
-    KeyUnreadable,
-    OptionError,
-    WrongPassphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_bundles import is_keystore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_content
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    certificate_reading,
-    embedded,
-    untrusted_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._delivery import pkcs12_keys
+from .._errors import FileError, FileMissing, FormatError, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
+from .._fs import safe_files
+from .._key_access.key_bundles import is_keystore
+from .._key_access.key_files import read_content
+from .._keys import pem, reference
+from .._model import PrivateKey
+from .._usage import certificate_reading, embedded, untrusted_files
+from .._usage.key_evidence import CertificateFacts
+from . import import_list
 
 _PKCS12_FILE_NAME = re.compile(r"[^,;|\x00-\x1f]{1,300}\.(?:pfx|p12)", re.IGNORECASE)
 _ABSOLUTE_PATH = re.compile(r"/|[a-z]:/")

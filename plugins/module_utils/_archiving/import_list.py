@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import csv_tables
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from .._errors import FileError, OptionError
+from .._formats import csv_tables
+from .._fs import safe_files
 
 _REQUIRED_COLUMNS = frozenset(("file", "password"))
 _COLUMNS = ("file", "owner", "password")

@@ -8,10 +8,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._errors import FormatError, OptionError
+from .._formats import names
+from .._keys import certificate_parts, der
+from .._usage.key_evidence import CertificateFacts
 
 _ALTERNATIVE_NAMES = "2.5.29.17"
 _EMAIL_ADDRESS = "1.2.840.113549.1.9.1"

@@ -14,15 +14,15 @@ import os
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import import_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import ImportSource
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import process_pool
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EvidenceNotReadable, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_import import FileGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import directory_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._data import process_pool
+from .._errors import EvidenceNotReadable, OptionError
+from .._formats import canonical
+from .._keys import identity
+from .._protocol.key_import import FileGroup
+from .._usage import directory_certificates
+from .._usage.key_evidence import CertificateFacts
+from . import import_files
+from .import_files import ImportSource
 
 #: The number of files that one process reads at a time.
 _FILES_PER_CHUNK = 16

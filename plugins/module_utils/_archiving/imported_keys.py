@@ -13,36 +13,20 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import (
-    examined_keys,
-    import_files,
-    import_owners,
-    keys_to_archive,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import ExaminedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import ImportSource, ListedFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DeclaredUsageOnlyRefused,
-    KeyopsError,
-    KeyUnreadable,
-    OptionError,
-    UnknownUsageRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import load_with_quick_check
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey, Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_import import FileGroup, KeyDescription
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    certificate_reading,
-    evidence_gathering,
-    untrusted_files,
-    usages,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import Findings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+from .. import _algorithms
+from .._discovery import describe
+from .._errors import DeclaredUsageOnlyRefused, KeyopsError, KeyUnreadable, OptionError, UnknownUsageRefused
+from .._formats import canonical
+from .._key_access.key_reader import load_with_quick_check
+from .._keys import certificate_parts
+from .._model import PrivateKey, Receipt
+from .._protocol.key_import import FileGroup, KeyDescription
+from .._usage import certificate_reading, evidence_gathering, untrusted_files, usages
+from .._usage.directory_certificates import Findings
+from .._usage.key_evidence import CertificateFacts, Evidence
+from . import examined_keys, import_files, import_owners, keys_to_archive
+from .examined_keys import ExaminedKey
+from .import_files import ImportSource, ListedFile
 
 _NO_CERTIFICATE = "no certificate shows what this key is for; put its certificate into the directory, and run again"
 

@@ -8,20 +8,18 @@ Only a task with new keys loads this file, because loading the libraries takes l
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
-    examine_keys,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import OpenStores, SealingJob
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotWrappable, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import encode_sealed_key, seal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from .._errors import NotWrappable, StateError
+from .._formats import times
+from .._host_task import FlowResult, HostTask
+from .._keys import possession
+from .._model import PrivateKey
+from .._protocol import key_archive as protocol
+from .._protocol.challenge import Challenge
+from .._sealing.groups import parse_groups
+from .._sealing.seal_key import encode_sealed_key, seal
+from .._sealing.sealed_keys import RecoveryGroup
+from .examined_keys import examine_keys
+from .store import OpenStores, SealingJob
 
 
 def run(task: HostTask[protocol.Options], stores: OpenStores) -> FlowResult[protocol.SealReply, None]:

@@ -8,19 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    KeyUnreadable,
-    OptionError,
-    WrongPassphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._errors import AlgorithmUnavailable, KeyUnreadable, OptionError, WrongPassphrase
+from .._model import KeyFacts
+from .._protocol.key_archive import KeyItem
+from .._remedies import offer
+from .._stores.location import KeyLocation
 
 if TYPE_CHECKING:  # the controller uses this file, and opens no store
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import OpenStores
+    from .store import OpenStores
 
 #: The maximum number of files that one message names.
 _MAX_REPORTED_FILES = 20

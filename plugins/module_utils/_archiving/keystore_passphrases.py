@@ -11,9 +11,9 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, OtherKeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_rotation_base
+from .._keys import reference
+from .._protocol.key_archive import KeyItem, OtherKeyItem
+from .._stores.location import build_rotation_base
 
 
 class KeystorePassphrases:

@@ -5,13 +5,13 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
+from .. import _receipts
+from .._errors import OptionError
+from .._host_task import FlowResult, HostTask
+from .._model import Receipt
+from .._protocol import key_archive as protocol
+from .._protocol.common import StateDirOptions
+from . import presealed_keys
 
 
 def store_receipts(task: HostTask[StateDirOptions]) -> FlowResult[None, None]:

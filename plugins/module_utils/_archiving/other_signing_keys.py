@@ -9,14 +9,11 @@ import datetime
 import os
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
-    OtherKeyItem,
-    SigningKeyFacts,
-)
+from .._algorithms import SIGNING
+from .._errors import KeyopsError
+from .._formats import canonical, times
+from .._key_access import key_files
+from .._protocol.key_archive import OtherKeyItem, SigningKeyFacts
 
 
 def describe(paths: Iterable[str], other_keys: Sequence[OtherKeyItem]) -> tuple[list[SigningKeyFacts], list[str]]:

@@ -14,13 +14,13 @@ from collections.abc import Collection, Iterable
 from dataclasses import asdict, dataclass, field
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import RelayedKey
+from .._errors import FormatError, StateError
+from .._formats import canonical
+from .._fs import safe_files
+from .._protocol.key_archive import RelayedKey
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+    from .._sealing.sealed_keys import RecoveryGroup
 
 _FORMAT = "keyops-presealed/1"
 _FIELDS = {"place": str, "settings": str, "accepted": list, "sealed": dict, "digest": str}

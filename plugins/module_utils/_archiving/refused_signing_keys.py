@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import OpenStores
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable, TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+from .._errors import KeyUnreadable, TokenError
+from .._formats import canonical
+from .._host_task import FlowResult, HostTask
+from .._protocol import key_archive as protocol
+from .._statements import signing_proof
+from .store import OpenStores
 
 
 def run(task: HostTask[protocol.Options], stores: OpenStores) -> FlowResult[protocol.ProveReply, None]:

@@ -12,19 +12,12 @@ import os
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
-    ExaminedKey,
-    examine_keys,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import (
-    OpenStores,
-    StoreOpener,
-    open_stores,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+from .._errors import KeyopsError
+from .._host_task import HostTask
+from .._protocol.key_archive import KeyItem, Options
+from .._rotation import rotation_files
+from .examined_keys import ExaminedKey, examine_keys
+from .store import OpenStores, StoreOpener, open_stores
 
 
 def build_predecessor_item(item: KeyItem, key: str, certificate: str | None) -> KeyItem:

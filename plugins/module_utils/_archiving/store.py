@@ -11,22 +11,17 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
-    KeyItem,
-    Options,
-    PresealedFacts,
-    RelayedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, group_by_kind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import Findings
+from .. import _receipts
+from .._host_task import HostTask
+from .._model import KeyFacts
+from .._protocol.challenge import Challenge
+from .._protocol.key_archive import KeyItem, Options, PresealedFacts, RelayedKey
+from .._stores.batches import StoreContext, group_by_kind
+from .._stores.location import KeyLocation, StoreKind
+from .._usage.directory_certificates import Findings
 
 if TYPE_CHECKING:  # a host whose keys are all archived loads no sealing code
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+    from .._sealing.sealed_keys import RecoveryGroup
 
 
 @dataclass(frozen=True)

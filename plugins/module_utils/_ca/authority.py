@@ -20,38 +20,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
-    ca_paths,
-    ca_replies,
-    foreign_csrs,
-    name_constraints,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    IssuerRefused,
-    MissingLibrary,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import key_id_placeholder, times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
-    certificate_parts,
-    certificate_signature,
-    certificate_signing,
-    identity,
-    pem,
-    post_quantum,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import UrlOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    additional_extensions,
-    certificate_reading,
-    csr_profiles,
-    usages,
-)
+from .. import _algorithms
+from .._errors import FormatError, IssuerRefused, MissingLibrary, OptionError, record_missing_library
+from .._formats import key_id_placeholder, times, x509_loading
+from .._formats.names import escape_controls, join_first
+from .._keys import certificate_parts, certificate_signature, certificate_signing, identity, pem, post_quantum
+from .._protocol.signed_certificates import UrlOptions
+from .._remedies import offer
+from .._usage import additional_extensions, certificate_reading, csr_profiles, usages
+from . import ca_paths, ca_replies, foreign_csrs, name_constraints
 
 try:
     from cryptography import x509

@@ -7,16 +7,13 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates, former_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import (
-    FormerCrl,
-    ReportedCopy,
-)
+from .._errors import KeyopsError
+from .._formats import times
+from .._protocol.issuer_types import CaOptions
+from .._protocol.revoked_certificates import FormerCrl, ReportedCopy
+from . import crl_dates, former_keys
+from .authority import CertificateAuthority
+from .ca_records import Records
 
 
 def build(params: CaOptions, ca: CertificateAuthority, warnings: list[str]) -> ReportedCopy:

@@ -13,12 +13,12 @@ import os
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._errors import KeyopsError
+from .._formats import canonical
+from .._fs import safe_directories, safe_files
+from .._keys import pem
+from .._usage.key_evidence import CertificateFacts
+from . import ca_replies
 
 _FORMAT = "keyops-former-ca-key/1"
 

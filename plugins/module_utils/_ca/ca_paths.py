@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature, identity
+from .._errors import OptionError, record_missing_library
+from .._keys import certificate_signature, identity
 
 try:
     from cryptography import x509

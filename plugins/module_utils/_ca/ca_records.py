@@ -14,21 +14,10 @@ import os
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import asdict, dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FormatError,
-    StateError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
-    draft_files,
-    file_locks,
-    file_owners,
-    safe_directories,
-    safe_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
+from .._errors import FileError, FormatError, StateError, record_missing_library
+from .._formats import canonical, times, x509_loading
+from .._fs import draft_files, file_locks, file_owners, safe_directories, safe_files
+from .._keys import identity, pem
 
 try:
     from cryptography import x509

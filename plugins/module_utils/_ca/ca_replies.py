@@ -12,13 +12,13 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, certificate_parts, der, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import ChainLink
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._discovery import describe
+from .._errors import FormatError
+from .._formats import canonical, times, x509_loading
+from .._keys import ber, certificate_parts, der, pem
+from .._protocol.descriptions import ChainLink
+from .._usage import certificate_reading
+from .._usage.key_evidence import CertificateFacts
 
 _SIGNED_DATA = der.oid("1.2.840.113549.1.7.2")
 #: AD CS labels its PKCS#7 as CERTIFICATE.
@@ -236,7 +236,7 @@ def _has_identifier(issuer: _Candidate, certificate: _Candidate) -> bool:
 
 def _has_signed(issuer: _Candidate, certificate: _Candidate) -> bool:
     # Not at the top: loading x509 takes about 50 ms per call, and the names are rarely ambiguous.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+    from .._keys import certificate_signature
 
     try:
         with x509_loading.translate_errors():

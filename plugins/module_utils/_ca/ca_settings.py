@@ -5,14 +5,11 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
-    CertificateAuthority,
-    build_url_extensions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
+from .._errors import FileError, OptionError
+from .._fs import safe_files
+from .._protocol.signed_certificates import Options
+from .authority import CertificateAuthority, build_url_extensions
+from .ca_records import Records
 
 
 def check_crl_days(days: int) -> None:

@@ -15,30 +15,13 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
-    ca_settings,
-    crl_dates,
-    former_names,
-    revocation_index,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
-    BACKDATING,
-    CertificateAuthority,
-    get_utc_time,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import (
-    CRL_DER,
-    CRL_PEM,
-    Records,
-    Revocation,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    StateError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signing
+from .._errors import StateError, record_missing_library
+from .._formats import times
+from .._fs import safe_files
+from .._keys import certificate_signing
+from . import ca_settings, crl_dates, former_names, revocation_index
+from .authority import BACKDATING, CertificateAuthority, get_utc_time
+from .ca_records import CRL_DER, CRL_PEM, Records, Revocation
 
 try:
     from cryptography import x509

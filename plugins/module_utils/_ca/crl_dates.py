@@ -15,15 +15,12 @@ import base64
 import datetime
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import CRL_DER, CRL_PEM, Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import (
-    CaDates,
-    StartedRecords,
-)
+from .._errors import FormatError, KeyopsError
+from .._formats import times
+from .._keys import der
+from .._protocol.revoked_certificates import CaDates, StartedRecords
+from .authority import CertificateAuthority
+from .ca_records import CRL_DER, CRL_PEM, Records
 
 _OFFLINE_LEAD_TIME = datetime.timedelta(days=60)
 _HEAD_SIZE = 4096

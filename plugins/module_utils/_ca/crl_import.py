@@ -13,14 +13,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates, crl_search
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority, get_utc_time
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import REASONS, Revocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import read_number, read_reason
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from .. import _algorithms
+from .._errors import record_missing_library
+from .._formats import times
+from .._formats.names import escape_controls
+from . import crl_dates, crl_search
+from .authority import CertificateAuthority, get_utc_time
+from .ca_records import REASONS, Revocation
+from .crl import read_number, read_reason
 
 try:
     from cryptography import x509

@@ -15,10 +15,10 @@ import os
 import stat
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from .._errors import FileError
+from .._formats.names import escape_controls
+from .._fs import safe_files
+from . import crl_dates
 
 #: The search stops with a warning after this many files, or after _MAX_TOTAL_SIZE bytes. It omits subdirectories.
 _MAX_FILES = 10_000

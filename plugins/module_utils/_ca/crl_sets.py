@@ -17,22 +17,14 @@ import datetime
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import BACKDATING, get_utc_time
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import read_number
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    StateError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import (
-    CrlDates,
-    SourcedCrl,
-    TrustRequest,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._errors import FormatError, StateError, record_missing_library
+from .._formats import times, x509_loading
+from .._keys import der, pem
+from .._protocol.key_services import CrlDates, SourcedCrl, TrustRequest
+from .._remedies import offer
+from . import trusted_cas
+from .authority import BACKDATING, get_utc_time
+from .crl import read_number
 
 try:
     from cryptography import x509

@@ -19,19 +19,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
-    crl_import,
-    noted_revocations,
-    shared_revocations,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records, Revocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl import Crl
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import LateRevocations, Notes
+from .._errors import record_missing_library
+from .._formats.names import escape_controls
+from .._keys import identity
+from .._protocol.issuer_types import CaOptions
+from .._protocol.revocation_notes import LateRevocations, Notes
+from . import crl_import, noted_revocations, shared_revocations
+from .authority import CertificateAuthority
+from .ca_records import Records, Revocation
+from .crl import Crl
 
 try:
     from cryptography import x509

@@ -12,10 +12,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import alternative_names, csr_profiles, usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.purpose_profiles import PROFILES
+from .. import _algorithms
+from .._errors import IssuerRefused, record_missing_library
+from .._usage import alternative_names, csr_profiles, usages
+from .._usage.purpose_profiles import PROFILES
 
 try:
     from cryptography import x509

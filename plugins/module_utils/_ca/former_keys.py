@@ -15,22 +15,15 @@ import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_history, crl_dates, former_names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
-    CertificateAuthority,
-    get_utc_time,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import CRL_PEM, Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyopsError,
-    StateError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.key_id_placeholder import PLACEHOLDER
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._errors import KeyopsError, StateError, record_missing_library
+from .._formats import times
+from .._formats.key_id_placeholder import PLACEHOLDER
+from .._fs import safe_files
+from .._protocol.issuer_types import CaOptions
+from .._stores.location import KeyLocation
+from . import ca_history, crl_dates, former_names
+from .authority import CertificateAuthority, get_utc_time
+from .ca_records import CRL_PEM, Records
 
 try:
     from cryptography import x509

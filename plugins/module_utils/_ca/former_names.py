@@ -12,13 +12,13 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_history
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority, get_utc_time
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import CA_CHAIN, CRL_PEM, NAMES, Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
+from .._errors import KeyopsError
+from .._formats import times
+from .._fs import safe_files
+from .._protocol.issuer_types import CaOptions
+from . import ca_history
+from .authority import CertificateAuthority, get_utc_time
+from .ca_records import CA_CHAIN, CRL_PEM, NAMES, Records
 
 
 def attach(ca: CertificateAuthority, params: CaOptions, warnings: list[str]) -> None:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from .._errors import record_missing_library
 
 try:
     from cryptography import x509

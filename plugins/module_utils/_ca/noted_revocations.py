@@ -13,14 +13,14 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority, get_utc_time
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._errors import FormatError, record_missing_library
+from .._formats import times, x509_loading
+from .._formats.names import escape_controls
+from .._fs import safe_directories, safe_files
+from .._keys import identity, pem
+from .._remedies import offer
+from .authority import CertificateAuthority, get_utc_time
+from .ca_records import Records
 
 try:
     from cryptography import x509

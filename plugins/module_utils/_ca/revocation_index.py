@@ -14,16 +14,10 @@ import os
 import re
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import (
-    CRL_DER,
-    CRL_PEM,
-    KEY_COMPROMISE,
-    Records,
-    Revocation,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from .._errors import StateError
+from .._formats import canonical
+from .._fs import safe_directories, safe_files
+from .ca_records import CRL_DER, CRL_PEM, KEY_COMPROMISE, Records, Revocation
 
 _NAME = "revoked.index"
 _FORMAT = "keyops-revoked-index/1"

@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import get_utc_time
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.key_id_placeholder import PLACEHOLDER
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from .._errors import record_missing_library
+from .._formats.key_id_placeholder import PLACEHOLDER
+from .._formats.names import escape_controls
+from .authority import get_utc_time
 
 try:
     from cryptography import x509

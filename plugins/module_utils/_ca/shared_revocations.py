@@ -13,11 +13,11 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_history
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import CA_CHAIN, Records, Revocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
+from .._errors import KeyopsError
+from .._protocol.issuer_types import CaOptions
+from . import ca_history
+from .authority import CertificateAuthority
+from .ca_records import CA_CHAIN, Records, Revocation
 
 
 def list_sources(

@@ -11,11 +11,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import get_utc_time
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from .._errors import record_missing_library
+from .._formats import times
+from .._formats.names import escape_controls
+from . import crl_sets, trusted_cas
+from .authority import get_utc_time
 
 try:
     from cryptography import x509

@@ -7,15 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
-    certificate_parts,
-    certificate_signature,
-    identity,
-    pem,
-)
+from .._errors import record_missing_library
+from .._formats import x509_loading
+from .._formats.names import escape_controls
+from .._keys import certificate_parts, certificate_signature, identity, pem
 
 try:
     from cryptography import x509

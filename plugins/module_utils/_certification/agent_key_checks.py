@@ -12,19 +12,9 @@ from __future__ import annotations
 import os
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OpenError,
-    TokenError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
-    cms_open,
-    cms_seal,
-    wrapped_key,
-    wrapped_key_open,
-)
+from .. import _fips
+from .._errors import FormatError, OpenError, TokenError, record_missing_library
+from .._sealing import cms_open, cms_seal, wrapped_key, wrapped_key_open
 
 try:
     from cryptography.hazmat.primitives.serialization import Encoding

@@ -11,17 +11,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
-    certificate_files,
-    installed_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
+from .._errors import FileError, OptionError
+from .._fs import safe_files
+from .._key_access.key_files import choose_next_protection
+from .._keys import pem
+from .._protocol import key_services as protocol
+from .._protocol.common import Diff
+from . import certificate_files, installed_certificates
+from .certificate_files import CertificateFile
 
 _COPY_OPTIONS: Final = ("leaf", "chain", "fullchain")
 _MODE = 0o644
@@ -108,7 +105,7 @@ def _choose_chain(ders: list[bytes], existing: dict[str, list[bytes]]) -> list[b
     if len(ders) > 1:
         return ders[1:]
     # Not at the top: most certificates come with their chain.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import kept_chains
+    from . import kept_chains
 
     for old_chain in (existing["chain"], existing["fullchain"][1:]):
         chain = kept_chains.complete_chain(ders, old_chain)[1:]

@@ -14,18 +14,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    choose_next_protection,
-    path_in_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._errors import FileError, FormatError
+from .._fs import safe_files
+from .._key_access import key_bundles
+from .._key_access.key_files import choose_next_protection, path_in_errors
+from .._keys import certificate_parts, pem
+from .._keys.identity import key_id_of_certificate
+from .._remedies import offer
+from .._usage import certificate_reading
+from .._usage.key_evidence import CertificateFacts
 
 #: The default and widest mode of a certificate file.
 _MODE = 0o644
@@ -60,7 +57,7 @@ class CertificateFile:
     def select_chain(self, key_id: str) -> CertificateFile:
         """Return a copy with only the certificate of this key and its issuers, in that order."""
         # Not at the top: a run without changes builds no chain.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+        from .._ca import ca_replies
 
         return replace(self, parts=ca_replies.build_path(self.parts, key_id) or self.parts)
 
@@ -92,7 +89,7 @@ def read_ca_reply(path: str) -> CertificateFile | None:
     if existing is None:
         return None
     # Not at the top: a run without changes reads no reply.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
+    from .._ca import ca_replies
 
     try:
         return CertificateFile(existing, ca_replies.parse(existing.content, path))
@@ -132,6 +129,6 @@ def complete_chain(new_ders: list[bytes], old: CertificateFile | None) -> list[b
     if len(new_ders) > 1 or old is None or len(old.certificates) < 2:
         return new_ders
     # Not at the top: most CAs send their chain.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import kept_chains
+    from . import kept_chains
 
     return kept_chains.complete_chain(new_ders, [certificate.der for certificate in old.certificates])

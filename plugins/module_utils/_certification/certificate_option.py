@@ -8,10 +8,10 @@ An expired certificate is accepted, because it still verifies what was signed wh
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from .._errors import FormatError, OptionError
+from .._fs import safe_files
+from .._keys import certificate_parts, pem
+from .._usage import certificate_reading
 
 _MAX_FILE_SIZE = 100_000
 

@@ -12,19 +12,13 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
-    certificate_files,
-    installed_certificates,
-    uninstalled_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.installed_certificates import (
-    InstallationNote,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import UninstalledCertificate
+from .._errors import StateError
+from .._formats import canonical
+from .._fs import safe_files
+from .._protocol.key_certificate import UninstalledCertificate
+from . import certificate_files, installed_certificates, uninstalled_certificates
+from .certificate_files import CertificateFile
+from .installed_certificates import InstallationNote
 
 
 class Item(TypedDict):

@@ -9,26 +9,18 @@ import os
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import (
-    ProvingKey,
-    ProvingStore,
-    explain_missing_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmError,
-    NotArchivedRefused,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess, KeyItem, PossessionOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
+from .. import _algorithms, _receipts
+from .._errors import AlgorithmError, NotArchivedRefused, OptionError
+from .._fs import safe_files
+from .._keys import post_quantum
+from .._keys.usage_attribute import CONFLICT
+from .._protocol.csr import KeyAccess, KeyItem, PossessionOption
+from .._stores.location import KeyLocation, StoreKind
+from .._usage import csr_profiles, usages
+from .store import ProvingKey, ProvingStore, explain_missing_key
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Statement
+    from .._usage.possession_statement import Statement
 
 Stores = Mapping[StoreKind, ProvingStore]
 
@@ -90,7 +82,7 @@ def check_possession(options: PossessionOption, algorithm: str | None) -> None:
 def load_statement(options: PossessionOption, store: ProvingStore) -> Statement:
     """Load and validate the signing key and the certificate that the option ``possession`` names."""
     # Not at the top: other keys do not need it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import possession_statement
+    from .._usage import possession_statement
 
     signer = store.load_possession_signer(options)
     try:

@@ -18,37 +18,21 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
-    crl_dates,
-    former_keys,
-    former_names,
-    shared_revocations,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import (
-    CRL_PEM,
-    KEY_COMPROMISE,
-    Records,
-    Revocation,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update import has_new_notes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.former_keys import FormerKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyNotFound,
-    KeyopsError,
-    WrongPin,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import BANS_NEEDED
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .. import _masking
+from .._ca import crl_dates, former_keys, former_names, shared_revocations
+from .._ca.authority import CertificateAuthority
+from .._ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records, Revocation
+from .._ca.crl_update import has_new_notes
+from .._ca.former_keys import FormerKey
+from .._errors import FormatError, KeyNotFound, KeyopsError, WrongPin, record_missing_library
+from .._formats import times, x509_loading
+from .._host_task import FlowResult, HostTask
+from .._key_access import personal_keys
+from .._keys import identity, pem
+from .._protocol import revoked_certificates as protocol
+from .._protocol.issuer_types import RevocationRow
+from .._protocol.revocation_notes import BANS_NEEDED
+from .._stores.location import KeyLocation
 
 try:
     from cryptography.hazmat.primitives.serialization import Encoding

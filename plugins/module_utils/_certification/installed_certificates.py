@@ -12,10 +12,10 @@ from __future__ import annotations
 import os
 from dataclasses import asdict, dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from .._errors import FormatError, StateError
+from .._formats import canonical
+from .._fs import safe_directories, safe_files
+from .certificate_files import CertificateFile
 
 _FORMAT = "keyops-installed/1"
 _FIELDS = {"asked": str, "issuer_id": str, "replaced": str}

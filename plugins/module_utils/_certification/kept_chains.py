@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, certificate_signature
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from .._discovery import describe
+from .._errors import FormatError
+from .._formats import times, x509_loading
+from .._keys import certificate_parts, certificate_signature
+from .._usage import certificate_reading
 
 
 def complete_chain(new_ders: Sequence[bytes], old_ders: Sequence[bytes]) -> list[bytes]:

@@ -8,15 +8,15 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+from .._algorithms import cannot_sign
+from .._keys import file as key_file
+from .._model import PrivateKey
+from .._protocol.challenge import Challenge
+from .._usage import csr_profiles
+from .store import ProvingKey
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Signer
+    from .._usage.possession_statement import Signer
 
 
 @dataclass(frozen=True)
@@ -31,7 +31,7 @@ class LoadedKey(ProvingKey):
         if not (content.challenge_password or cannot_sign(facts.algorithm)):
             return csr_profiles.write(content, key_file.validate_and_load(self.key))
         # cryptography can neither omit the signature nor choose an attribute's string type. Both are rare.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import external_csr
+        from .._usage import external_csr
 
         signer = self.build_signer()  # also validates a key that cannot sign
         if cannot_sign(facts.algorithm):
@@ -43,13 +43,13 @@ class LoadedKey(ProvingKey):
     def build_signer(self) -> Signer:
         """Return the key's public key, and a function that signs with it."""
         # Not at the top: cryptography signs most CSRs itself.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import possession_statement
+        from .._usage import possession_statement
 
         return possession_statement.build_signer(key_file.validate_and_load(self.key))
 
     def answer_challenge(self, key_id: str, challenge: Challenge) -> str:
         """Return the answer to a challenge; raise PossessionNotProven if it was not created for this key."""
         # Not at the top: most keys sign their CSRs.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
+        from .._keys import possession
 
         return possession.answer_challenge(key_file.validate_and_load(self.key), key_id, challenge)

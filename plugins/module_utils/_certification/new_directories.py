@@ -5,8 +5,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._fs import safe_directories
+from .._stores.location import KeyLocation
 
 
 def get_first_file(key: str, csr_path: str) -> str:

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import DEFAULT_BY_USAGE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import csr_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+from .._algorithms import DEFAULT_BY_USAGE
+from .._protocol import csr, private_key
+from .._stores.location import KeyLocation
+from .._usage import csr_profiles
+from . import csr_keys
+from .store import ProvingStore
 
 
 def check_possession(

@@ -11,13 +11,10 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
-    RefusalNote,
-    RefusedCertificate,
-)
+from .._errors import FormatError, StateError
+from .._formats import canonical
+from .._fs import safe_files
+from .._protocol.key_certificate import RefusalNote, RefusedCertificate
 
 _FORMAT = "keyops-refused/1"
 #: The members that the controller receives; ``order`` is the digest of what was requested from which issuer.

@@ -15,25 +15,16 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    IssuerRefused,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import SelfSigningRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    ca_limits,
-    csr_profiles,
-    external_csr,
-    usages,
-)
+from .. import _algorithms
+from .._errors import IssuerRefused, OptionError, record_missing_library
+from .._formats import x509_loading
+from .._formats.names import escape_controls
+from .._keys import der, pem
+from .._keys.usage_attribute import CONFLICT, classify_bits
+from .._protocol.key_certificate import SelfSigningRow
+from .._remedies import offer
+from .._usage import ca_limits, csr_profiles, external_csr, usages
+from .store import ProvingKey
 
 try:
     from cryptography import x509

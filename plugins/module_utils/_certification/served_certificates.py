@@ -12,8 +12,8 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.verify_option import HOST_NAME
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import VerifyOption
+from .._protocol.key_services import VerifyOption
+from .verify_option import HOST_NAME
 
 #: In seconds.
 _FIRST_PAUSE = 0.1
@@ -34,7 +34,7 @@ def find_problem(verify: VerifyOption, leaf: bytes | None, environment: Mapping[
         return "there is no certificate to compare with the served one"
 
     # Not at the top: importing ssl is slow.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import tls_probe
+    from . import tls_probe
 
     server_name = verify["server_name"] or _choose_server_name(tls_probe.list_dns_names(leaf))
     problem = None
@@ -50,7 +50,7 @@ def find_problem(verify: VerifyOption, leaf: bytes | None, environment: Mapping[
 def is_listening(address: str | None, port: int) -> bool:
     """Return whether any server accepts connections on a port."""
     # Not at the top: importing ssl is slow.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import tls_probe
+    from . import tls_probe
 
     return tls_probe.is_listening(address, port)
 
@@ -58,7 +58,7 @@ def is_listening(address: str | None, port: int) -> bool:
 def _find_command_problem(command: Sequence[str], environment: Mapping[str, str], timeout: int) -> str | None:
     """Run a command until it succeeds or ``timeout`` seconds have passed. Return why it failed, or None."""
     # Not at the top: most keys verify a port.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import command_probe
+    from . import command_probe
 
     problem = None
     for seconds in _schedule_attempts(timeout):

@@ -9,20 +9,16 @@ from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyNotFound,
-    KeyopsError,
-    PossessionNotProven,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+from .._errors import KeyNotFound, KeyopsError, PossessionNotProven
+from .._model import KeyFacts
+from .._protocol.challenge import Challenge
+from .._protocol.csr import KeyAccess
+from .._protocol.csr_content import ContentOptions
+from .._remedies import offer
+from .._usage import csr_profiles
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Signer
+    from .._usage.possession_statement import Signer
 
 
 @dataclass(frozen=True)

@@ -12,15 +12,12 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import (
-    ProvingStore,
-    WantedCertificate,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
+from .._errors import KeyopsError
+from .._protocol.csr import KeyAccess
+from .._protocol.key_certificate import KeyItem
+from .._stores.batches import StoreContext
+from .._stores.location import KeyLocation, StoreKind
+from .store import ProvingStore, WantedCertificate
 
 #: An item of ``keys``, and its new DER certificate.
 _New = tuple[KeyItem, bytes]

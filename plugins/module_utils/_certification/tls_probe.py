@@ -18,10 +18,10 @@ import socket
 import ssl
 import time
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ML_DSA
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import starttls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
+from .._algorithms import ML_DSA
+from .._errors import FormatError
+from .._keys import certificate_parts, der
+from . import starttls
 
 _LOOPBACK = ("127.0.0.1", "::1")
 #: The limits for one connection. The lower one lets the last attempt before a deadline find the real cause.

@@ -11,10 +11,10 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import UninstalledCertificate
+from .._errors import FormatError, StateError
+from .._formats import canonical
+from .._fs import safe_files
+from .._protocol.key_certificate import UninstalledCertificate
 
 _FORMAT = "keyops-uninstalled/1"
 #: The stored members.

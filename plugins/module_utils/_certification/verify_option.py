@@ -8,8 +8,8 @@ from __future__ import annotations
 import ipaddress
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import VerifyOption
+from .._errors import OptionError
+from .._protocol.key_services import VerifyOption
 
 _MAX_PORT = 65535
 #: In seconds.

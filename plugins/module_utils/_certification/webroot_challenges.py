@@ -14,9 +14,9 @@ import os
 import tempfile
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import selinux_labels
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
+from .._errors import OptionError
+from .._fs import selinux_labels
+from .._fs.safe_directories import explain_error
 
 _CHALLENGE_DIRECTORY = ".well-known/acme-challenge"
 

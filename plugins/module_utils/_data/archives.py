@@ -23,14 +23,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    compression,
-    encryption_markers,
-    extracted_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.archive_detection import ZIP_MAGIC, is_document
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataTooLarge, DataUnsupported
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
+from .._errors import DataDamaged, DataTooLarge, DataUnsupported
+from .._fs import safe_directories
+from . import compression, encryption_markers, extracted_files
+from .archive_detection import ZIP_MAGIC, is_document
 
 #: The magic numbers of 7z and RAR.
 _UNSUPPORTED_MAGICS = (b"7z\xbc\xaf\x27\x1c", b"Rar!\x1a\x07")

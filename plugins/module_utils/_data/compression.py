@@ -18,9 +18,9 @@ import zlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import optional_programs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataUnsupported
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
+from .._errors import DataDamaged, DataUnsupported
+from .._fs import memory_file
+from . import optional_programs
 
 GZIP = "gzip"
 BZIP2 = "bzip2"

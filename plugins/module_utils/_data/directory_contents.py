@@ -14,8 +14,8 @@ import stat
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
+from .._fs import safe_directories
+from . import streamed_output
 
 
 @dataclass(frozen=True)

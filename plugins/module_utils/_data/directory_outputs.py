@@ -10,13 +10,13 @@ import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import plaintext_guard, streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.directory_contents import File, find_root
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_outputs import OutputJournal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import ItemOutcome, describe_failure
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from .._errors import FileError, KeyopsError
+from .._fs import safe_directories, safe_files
+from . import plaintext_guard, streamed_output
+from .cms.decryptor import Decryptor
+from .directory_contents import File, find_root
+from .efs.efs_outputs import OutputJournal
+from .item_outcomes import ItemOutcome, describe_failure
 
 
 @dataclass(frozen=True)

@@ -21,42 +21,18 @@ from contextlib import AbstractContextManager
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    archives,
-    encryption_markers,
-    file_kinds,
-    plaintext_guard,
-    process_pool,
-    streamed_files,
-    streamed_output,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.directory_contents import File, list_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.directory_outputs import (
-    DirectoryJob,
-    FileResult,
-    write_outputs,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import disk_image
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_outputs import OutputJournal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.extracted_files import ExtractedFiles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
-    FAILED,
-    KEPT,
-    FileTally,
-    ItemOutcome,
-    Tally,
-    describe_failure,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import containers, mail_files, single_messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataUnsupported,
-    FileError,
-    KeyopsError,
-    NotEncrypted,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from .._errors import DataUnsupported, FileError, KeyopsError, NotEncrypted
+from .._fs import safe_files
+from . import archives, encryption_markers, file_kinds, plaintext_guard, process_pool, streamed_files, streamed_output
+from .cms.decryptor import Decryptor
+from .directory_contents import File, list_files
+from .directory_outputs import DirectoryJob, FileResult, write_outputs
+from .efs import disk_image
+from .efs.efs_outputs import OutputJournal
+from .extracted_files import ExtractedFiles
+from .item_outcomes import FAILED, KEPT, FileTally, ItemOutcome, Tally, describe_failure
+from .mail import containers, mail_files, single_messages
+from .streamed_output import FileState
 
 _ENCRYPTED_SUFFIXES = (".p7m", ".p7")
 #: By kind of container, the suffix that turns its name into the name of the directory for its content.
@@ -301,7 +277,7 @@ def _recover_container(
 def _get_unpacker(kind: str) -> Callable[[Any, str | None], AbstractContextManager[ExtractedFiles | None]]:
     """Return the function that extracts this kind of container: an archive or an Outlook data file."""
     # Imported lazily, because it is rarely needed.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import mails
+    from .outlook import mails
 
     if kind == file_kinds.ARCHIVE:
         return archives.unpack

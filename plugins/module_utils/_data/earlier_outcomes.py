@@ -16,14 +16,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.plaintext_guard import Origin
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceFacts
+from .._errors import FileMissing, FormatError
+from .._formats import canonical
+from .._fs import safe_files
+from .._protocol.data_recovery import SourceFacts
+from . import streamed_output
+from .item_outcomes import Source
+from .plaintext_guard import Origin
+from .streamed_output import FileState
 
 _FORMAT = "keyops-data/1"
 _FIELDS = {

@@ -17,7 +17,7 @@ import os
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported
+from .._errors import DataUnsupported
 
 #: The CMS object identifiers of EnvelopedData and AuthEnvelopedData, each with the tag that follows it.
 _ENVELOPED = bytes.fromhex("06092a864886f70d010703a0")

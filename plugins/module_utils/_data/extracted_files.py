@@ -18,8 +18,8 @@ import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported, FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from .._errors import DataUnsupported, FileError
+from .._fs import safe_directories, safe_files
 
 _DIRECTORY_FLAGS = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 #: With fewer free bytes than this, the disk may have been full.

@@ -5,16 +5,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archive_detection, compression
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import (
-    containers,
-    encrypted_parts,
-    mail_files,
-    mbox,
-    mime,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError
+from .._errors import DataError
+from . import archive_detection, compression
+from .cms import messages
+from .mail import containers, encrypted_parts, mail_files, mbox, mime
 
 MESSAGE = "message"
 CMS = "cms"

@@ -16,10 +16,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import optional_programs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import ItemRow, SourceFacts
+from .._errors import HostError, KeyopsError
+from .._protocol.data_recovery import ItemRow, SourceFacts
+from . import optional_programs
+from .streamed_output import FileState
 
 DECRYPTED = "decrypted"
 KEPT = "kept"

@@ -13,7 +13,7 @@ import textwrap
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceRow
+from .._protocol.data_recovery import SourceRow
 
 _WIDTH = 100
 #: The meaning and the remedy of each error class. Any other class is a problem on the host, which its detail explains.

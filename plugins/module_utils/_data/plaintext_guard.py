@@ -12,15 +12,10 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
-    DECRYPTED,
-    FAILED,
-    ItemOutcome,
-    Tally,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceFacts
+from .._errors import FileError
+from .._formats import canonical
+from .._protocol.data_recovery import SourceFacts
+from .item_outcomes import DECRYPTED, FAILED, ItemOutcome, Tally
 
 
 class Origin(TypedDict, total=False):

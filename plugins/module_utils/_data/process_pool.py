@@ -26,8 +26,8 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError
+from .. import _platform
+from .._errors import HostError, KeyopsError
 
 #: The capacity of a result pipe, which is the most that Linux allows an unprivileged process (pipe(7)). Nearly every
 #: result fits, so a worker does not have to wait until the results of other workers have been read.

@@ -14,9 +14,9 @@ import time
 from collections.abc import Callable
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import FAILED, Tally
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from .._formats import canonical, times
+from .._fs import safe_files
+from .item_outcomes import FAILED, Tally
 
 #: The minimum number of seconds between two writes.
 WRITE_INTERVAL = 5.0

@@ -12,30 +12,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import IO
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    compression,
-    encryption_markers,
-    file_kinds,
-    plaintext_guard,
-    streamed_output,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
-    DECRYPTED,
-    KEPT,
-    ItemOutcome,
-    Tally,
-    describe_failure,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import containers, mail_files, mbox
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState, HashingOutput
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataDamaged,
-    DataError,
-    DataTooLarge,
-    FileError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import SourceFacts
+from .._errors import DataDamaged, DataError, DataTooLarge, FileError
+from .._protocol.data_recovery import SourceFacts
+from . import compression, encryption_markers, file_kinds, plaintext_guard, streamed_output
+from .cms.decryptor import Decryptor
+from .item_outcomes import DECRYPTED, KEPT, ItemOutcome, Tally, describe_failure
+from .mail import containers, mail_files, mbox
+from .streamed_output import FileState, HashingOutput
 
 #: The largest item that is decrypted in memory, which needs several copies of it. Mail servers accept no larger mails.
 #: Larger files are streamed by this module.
@@ -179,9 +162,9 @@ def _recover_large(job: FileJob, descriptor: int, size: int, output: HashingOutp
     ``tally`` counts the result. A copied file counts as failed if it may be encrypted.
     """
     # Imported lazily, because mailboxes need none of these.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import large_messages
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import disk_image
+    from . import archives
+    from .cms import large_messages
+    from .efs import disk_image
 
     try:
         if job.kind == file_kinds.CMS:

@@ -18,14 +18,9 @@ import stat
 from collections.abc import Iterator, Sequence
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
-    extended_attributes,
-    safe_directories,
-    safe_files,
-    selinux_labels,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
+from .._errors import FileError, FileMissing
+from .._fs import extended_attributes, safe_directories, safe_files, selinux_labels
+from .._fs.safe_directories import explain_error
 
 _CHUNK_SIZE = 1 << 20
 _READ_FLAGS = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC | os.O_NOFOLLOW

@@ -13,11 +13,11 @@ import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import Options
+from .. import _receipts
+from .._data.item_outcomes import Source
+from .._data.sealed import sealed_names
+from .._errors import OptionError
+from .._protocol.data_recovery import Options
 
 
 @dataclass(frozen=True)

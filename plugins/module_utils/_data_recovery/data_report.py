@@ -13,11 +13,11 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import earlier_outcomes, streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from .._data import earlier_outcomes, streamed_output
+from .._data.streamed_output import FileState
+from .._errors import FileError, FormatError
+from .._formats import canonical
+from .._fs import safe_files
 
 _FORMAT = "keyops-data-report/1"
 

@@ -12,17 +12,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyopsError,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import group_by_kind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.decryption import choose_loader
+from .._data.cms.decryptor import Decryptor
+from .._errors import KeyopsError, OptionError
+from .._fs import safe_files
+from .._keys import der, pem
+from .._protocol.data_recovery import KeyItem
+from .._stores.batches import group_by_kind
+from .._stores.location import KeyLocation
+from .._stores.openers.decryption import choose_loader
 
 
 @contextmanager

@@ -29,49 +29,27 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_option import read_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import directory_contents, earlier_outcomes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import MAX_LISTED_FAILURES, Source
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import (
-    sealed_directory,
-    sealed_files,
-    sealed_outputs,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_paths import TaskPaths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_report import Report
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_work import DecryptionRun
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    OptionError,
-    RecoveryError,
-    Refusal,
-    RequestMismatch,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    choose_lock_directory,
-    read_private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import in_memory_recovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
-    key_id_of_certificate,
-    key_id_of_private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, LAYER_KEY, UsedKeyRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
-    approved_keys,
-    archived_certificates,
-    pending_requests,
-)
+from .._certification.certificate_option import read_certificate
+from .._data import directory_contents, earlier_outcomes
+from .._data.cms.decryptor import Decryptor
+from .._data.item_outcomes import MAX_LISTED_FAILURES, Source
+from .._data.mail import maildir_contents
+from .._data.sealed import sealed_directory, sealed_files, sealed_outputs
+from .._data.streamed_output import FileState
+from .._errors import FormatError, KeyopsError, OptionError, RecoveryError, Refusal, RequestMismatch, StateError
+from .._formats import times
+from .._formats.record import check_id
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access.key_files import choose_lock_directory, read_private_key
+from .._key_recovery import in_memory_recovery
+from .._keys import file as key_file
+from .._keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._protocol import data_recovery as protocol
+from .._protocol.approvals import CLOSE, LAYER_KEY, UsedKeyRow
+from .._recovery import approved_keys, archived_certificates, pending_requests
+from .data_paths import TaskPaths
+from .data_report import Report
+from .source_work import DecryptionRun
 
 
 @dataclass(frozen=True)
@@ -188,7 +166,7 @@ def _load_keys(
         return _recover_keys(task, state_dir, request_id)
 
     # Imported lazily, because keys from a recovery request need no code for key files and tokens.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import decryption_keys
+    from . import decryption_keys
 
     lock_directory = choose_lock_directory(state_dir, task.check_mode)
     key_items = task.params["keys"] or []

@@ -10,15 +10,11 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    earlier_outcomes,
-    plaintext_guard,
-    streamed_output,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import single_messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from .._data import earlier_outcomes, plaintext_guard, streamed_output
+from .._data.item_outcomes import Source
+from .._data.mail import single_messages
+from .._errors import FileError, KeyopsError
+from .._fs import safe_files
 
 
 def needs_writing(state_dir: str, single: single_messages.SingleFileResult) -> bool:

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source, Tally
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
+from .._data.cms.decryptor import Decryptor
+from .._data.item_outcomes import Source, Tally
+from .._data.streamed_output import FileState
 
 
 @dataclass

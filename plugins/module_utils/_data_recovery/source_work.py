@@ -13,32 +13,20 @@ from __future__ import annotations
 import functools
 from collections.abc import Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    earlier_outcomes,
-    optional_programs,
-    process_pool,
-    streamed_output,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import opaque_content
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.earlier_outcomes import SourceOutcome
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
-    ItemOutcome,
-    Source,
-    SourceOutputs,
-    Tally,
-    describe_failure,
-    format_report_line,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import single_messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.progress import Progress
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import data_sources, single_outputs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_paths import TaskPaths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.data_report import Report
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, HostError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import Options, Row
+from .._data import earlier_outcomes, optional_programs, process_pool, streamed_output
+from .._data.cms import opaque_content
+from .._data.cms.decryptor import Decryptor
+from .._data.earlier_outcomes import SourceOutcome
+from .._data.item_outcomes import ItemOutcome, Source, SourceOutputs, Tally, describe_failure, format_report_line
+from .._data.mail import single_messages
+from .._data.progress import Progress
+from .._data.streamed_output import FileState
+from .._errors import FileError, HostError, KeyopsError
+from .._host_task import FlowResult, HostTask
+from .._protocol.data_recovery import Options, Row
+from . import data_sources, single_outputs
+from .data_paths import TaskPaths
+from .data_report import Report
 
 #: The kinds of source that consist of one item.
 _SINGLE_ITEM_KINDS = ("message", "cms")
@@ -201,7 +189,7 @@ class DecryptionRun:
 
         # An earlier run decrypted the source, and was killed before it sealed the directory.
         # Imported lazily, because few sources are directories.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._data import directory_tree
+        from .._data import directory_tree
 
         return directory_tree.list_outputs(source.dest, earlier_outcomes.get_journal_path(self._state_dir, source))
 
@@ -313,10 +301,7 @@ class DecryptionRun:
     def _decrypt_streamed(self, number: int, source: Source) -> None:
         """Decrypt ``sources[number]``: a mailbox, large file, directory or volume. An error is recorded, not raised."""
         # Imported lazily, because single messages need no code for mailboxes and volumes.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import (
-            source_job,
-            streamed_sources,
-        )
+        from . import source_job, streamed_sources
 
         self._progress.begin_source(source.src)
         check_mode = self._task.check_mode
@@ -420,7 +405,7 @@ class DecryptionRun:
             return False
 
         # Imported lazily, because few tasks request an overview.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._data import overview
+        from .._data import overview
 
         text = overview.format_overview(rows, self._task.params["report"], self.request_facts)
         return self._overview.update_text(text, self._task.check_mode)

@@ -8,14 +8,10 @@ Mailboxes and other large files are handled here; directories and volumes are pa
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    earlier_outcomes,
-    streamed_files,
-    streamed_output,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.progress import Progress
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_files import FileJob
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_job import SourceJob
+from .._data import earlier_outcomes, streamed_files, streamed_output
+from .._data.progress import Progress
+from .._data.streamed_files import FileJob
+from .source_job import SourceJob
 
 
 def recover(job: SourceJob, progress: Progress) -> None:
@@ -27,7 +23,7 @@ def recover(job: SourceJob, progress: Progress) -> None:
     source = job.source
     if source.kind in ("maildir", "folder", "ntfs"):
         # Imported lazily, because most mailboxes are files.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import directories_and_volumes
+        from . import directories_and_volumes
 
         directories_and_volumes.recover(job, progress)
         return

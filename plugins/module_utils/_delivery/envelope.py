@@ -18,10 +18,10 @@ import os
 import re
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts, cms_seal
+from .. import _fips
+from .._errors import OptionError, record_missing_library
+from .._keys import der
+from .._sealing import cms_parts, cms_seal
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm

@@ -14,8 +14,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from .._errors import FormatError
+from .._keys import der
 
 PBES2 = "1.2.840.113549.1.5.13"
 TRIPLE_DES = "1.2.840.113549.1.12.1.3"

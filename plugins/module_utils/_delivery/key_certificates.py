@@ -11,12 +11,12 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._ca import ca_replies
+from .._discovery import describe
+from .._errors import FormatError
+from .._keys import certificate_parts
+from .._usage import certificate_reading, usages
+from .._usage.key_evidence import CertificateFacts
 
 
 def parse_all(certificates: Iterable[bytes]) -> list[CertificateFacts]:

@@ -11,8 +11,8 @@ from __future__ import annotations
 import secrets
 import string
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_seal
+from .._errors import FormatError, OptionError
+from .._sealing import cms_seal
 
 #: I, L, O, U, 0 and 1 are left out, because the password is read from a screen and typed.
 _ALPHABET = "".join(sorted(set(string.ascii_uppercase + string.digits) - set("ILOU01")))

@@ -14,16 +14,12 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_open
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyUnreadable,
-    WrongPassphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from .._errors import FormatError, KeyUnreadable, WrongPassphrase
+from .._keys import file as key_file
+from .._keys import reference
+from .._keys.containers import pkcs12
+from .._model import PrivateKey
+from . import pkcs12_open
 
 CONTAINER = "pkcs12"
 _KEY_ID = re.compile(r"[0-9a-f]{8,64}")

@@ -14,9 +14,9 @@ import secrets
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongPassphrase
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12_kdf
+from .._errors import FormatError, WrongPassphrase
+from .._keys import der
+from .._keys.containers import pkcs12_kdf
 
 HMAC = "hmac"
 PBMAC1 = "pbmac1"

@@ -15,20 +15,11 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
-    export_profiles,
-    pkcs12_mac,
-    pkcs12_write,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import Scheme
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyUnreadable,
-    WrongPassphrase,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
+from .._errors import FormatError, KeyUnreadable, WrongPassphrase, record_missing_library
+from .._keys import ber, der, pem
+from .._keys.containers import pkcs12
+from . import export_profiles, pkcs12_mac, pkcs12_write
+from .export_profiles import Scheme
 
 try:
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat

@@ -9,16 +9,11 @@ import contextlib
 import hashlib
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
-    export_profiles,
-    pkcs12_mac,
-    pkcs12_open,
-    pkcs12_write,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs8
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
+from .._errors import FormatError, KeyUnreadable
+from .._keys import pkcs8
+from .._keys.containers import pkcs12
+from .._sealing import cms_parts
+from . import export_profiles, pkcs12_mac, pkcs12_open, pkcs12_write
 
 
 @dataclass(frozen=True)

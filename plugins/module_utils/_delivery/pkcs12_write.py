@@ -17,14 +17,14 @@ import secrets
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_mac
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import TRIPLE_DES, Profile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.pkcs12_mac import Mac
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, legacy_ciphers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2, pkcs12_kdf
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from .. import _fips
+from .._errors import record_missing_library
+from .._keys import der, legacy_ciphers
+from .._keys.containers import pbes2, pkcs12_kdf
+from .._model import PrivateKey
+from . import pkcs12_mac
+from .export_profiles import TRIPLE_DES, Profile
+from .pkcs12_mac import Mac
 
 try:
     from cryptography.hazmat.primitives import padding

@@ -13,21 +13,15 @@ import functools
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_open, pkcs12_write
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import PROFILES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.pkcs12_mac import Mac
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyUnreadable,
-    OptionError,
-    WrongPassphrase,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+from .._errors import FormatError, KeyUnreadable, OptionError, WrongPassphrase, record_missing_library
+from .._formats import x509_loading
+from .._keys import file as key_file
+from .._keys.containers import pkcs12
+from .._model import PrivateKey
+from .._usage import certificate_reading
+from . import pkcs12_open, pkcs12_write
+from .export_profiles import PROFILES
+from .pkcs12_mac import Mac
 
 try:
     from cryptography import x509

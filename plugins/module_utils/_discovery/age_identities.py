@@ -10,14 +10,10 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import MAX_KEYS_PER_FILE, FoundKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmError,
-    AlgorithmUnavailable,
-    KeyUnreadable,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, AGE_EMBEDDED
+from .._errors import AlgorithmError, AlgorithmUnavailable, KeyUnreadable
+from .._keys.containers import age
+from .._protocol.private_key_info import AGE, AGE_EMBEDDED
+from .found_keys import MAX_KEYS_PER_FILE, FoundKey
 
 _IDENTITY = re.compile(rb"AGE-(?:SECRET-KEY-(?:PQ-)?|PLUGIN-[A-Z0-9.+_-]{1,40}-)1[0-9A-Z]{6,}")
 

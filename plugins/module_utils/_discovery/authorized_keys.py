@@ -14,9 +14,9 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
+from .._errors import FormatError
+from .._keys import identity
+from .._keys.containers import openssh
 
 #: sshd does not read longer lines.
 _MAX_LINE_BYTES = 16 * 1024

@@ -14,16 +14,16 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.file_contents import is_only_pem_or_der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import FileInfo, LocatedCertificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import CertificatePaths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, untrusted_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._errors import FormatError, KeyopsError
+from .._formats import times
+from .._fs import safe_files
+from .._keys import pem
+from .._protocol.private_key_info import CertificatePaths
+from .._usage import certificate_reading, untrusted_files
+from .._usage.key_evidence import CertificateFacts
+from . import describe
+from .file_contents import is_only_pem_or_der
+from .search import FileInfo, LocatedCertificate
 
 _FILE_EXTENSIONS = (".pem", ".crt", ".cer")
 

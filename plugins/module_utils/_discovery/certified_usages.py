@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from .. import _algorithms
+from .._usage import usages
 
 _SIGNING_BITS = frozenset({"digitalSignature", "nonRepudiation", "contentCommitment"})
 _TRANSPORT_BITS = frozenset({"keyEncipherment", "dataEncipherment"})

@@ -14,17 +14,17 @@ import hashlib
 import re
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import (
+from .._errors import FormatError
+from .._keys import certificate_parts, der, identity
+from .._protocol.descriptions import (
     CertificateDescription,
     CommonDescription,
     RequestDescription,
     SubjectAndExpiry,
     UsageDescription,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._usage import usages
+from .._usage.key_evidence import CertificateFacts
 
 _MAX_TEXT_LENGTH = 512
 _MAX_PURPOSES = 32

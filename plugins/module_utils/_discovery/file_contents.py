@@ -22,24 +22,13 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import (
-    age_identities,
-    keystores,
-    tpm_keys,
-    wireguard_keys,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import (
-    MAX_KEYS_PER_FILE,
-    Contents,
-    FoundKey,
-    build_unread_key,
-    read_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import keystore, putty
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import embedded
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_walk import HEAD_SIZE
+from .._errors import FormatError, KeyUnreadable
+from .._keys import der, pem
+from .._keys.containers import keystore, putty
+from .._usage import embedded
+from .._usage.directory_walk import HEAD_SIZE
+from . import age_identities, keystores, tpm_keys, wireguard_keys
+from .found_keys import MAX_KEYS_PER_FILE, Contents, FoundKey, build_unread_key, read_key
 
 #: A file counts as text if this many leading bytes contain no NUL.
 TEXT_SIZE = 512

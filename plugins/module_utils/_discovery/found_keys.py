@@ -7,15 +7,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    KeyUnreadable,
-    WrongPassphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from .._errors import FormatError, KeyopsError, KeyUnreadable, WrongPassphrase
+from .._keys import file as key_file
+from .._keys import identity
+from .._model import KeyFacts
 
 #: In bytes. An RSA-16384 public key has about 2,100.
 MAX_PUBLIC_KEY_BYTES = 16 * 1024

@@ -13,16 +13,11 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import Contents, FoundKey, read_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    FormatError,
-    HalvesDiffer,
-    KeyUnreadable,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
+from .._errors import AlgorithmUnavailable, FormatError, HalvesDiffer, KeyUnreadable
+from .._keys import file as key_file
+from .._keys import pem
+from .._keys.containers import pkcs12
+from .found_keys import Contents, FoundKey, read_key
 
 
 def try_passphrases(key: FoundKey, passphrases: Sequence[str], deadline: float) -> Contents:

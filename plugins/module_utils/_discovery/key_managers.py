@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+from .._usage import untrusted_files
 
 CERTMONGER_REQUESTS = "/var/lib/certmonger/requests"
 _KEY_LOCATION_LINE = re.compile(rb"^key_storage_location=(/.+)$", re.MULTILINE)

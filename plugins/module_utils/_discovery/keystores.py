@@ -7,15 +7,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import (
-    FoundKey,
-    build_unread_key,
-    read_key,
-    read_public_facts,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import keystore, pkcs12, putty
+from .._errors import FormatError, KeyUnreadable
+from .._keys import identity
+from .._keys.containers import keystore, pkcs12, putty
+from .found_keys import FoundKey, build_unread_key, read_key, read_public_facts
 
 
 def read_pkcs12_file(data: bytes) -> list[FoundKey]:

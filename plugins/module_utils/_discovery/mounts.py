@@ -10,8 +10,8 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+from .._protocol import host_retirement as protocol
+from .._usage import untrusted_files
 
 _MAX_MOUNTINFO_BYTES = 1 << 24
 #: A line of mountinfo: two IDs, the device as major:minor, a root, the mount point, options, a dash, and the type.

@@ -22,29 +22,15 @@ import os
 import time
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import (
-    authorized_keys,
-    file_contents,
-    key_decryption,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.authorized_keys import Entry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import Contents, FoundKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search_scope import (
-    Exclusions,
-    Problems,
-    read_mounts,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, ssh, untrusted_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_walk import (
-    DirectorySummary,
-    File,
-    Limits,
-    Unreadable,
-    Walk,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._errors import FormatError
+from .._keys import certificate_parts
+from .._usage import certificate_reading, ssh, untrusted_files
+from .._usage.directory_walk import DirectorySummary, File, Limits, Unreadable, Walk
+from .._usage.key_evidence import CertificateFacts
+from . import authorized_keys, file_contents, key_decryption
+from .authorized_keys import Entry
+from .found_keys import Contents, FoundKey
+from .search_scope import Exclusions, Problems, read_mounts
 
 #: Limits on what is kept in memory. They are far above what any normal host has.
 _MAX_CERTIFICATES = 100_000

@@ -9,8 +9,8 @@ import os
 import re
 from collections.abc import Callable, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import mounts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from .._errors import OptionError
+from . import mounts
 
 _MAX_PROBLEMS = 100
 _KERNEL_FILE_SYSTEMS = frozenset(

@@ -10,11 +10,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import FoundKey, read_public_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import TSS2
+from .. import _algorithms
+from .._errors import FormatError, KeyUnreadable
+from .._keys import der, identity, pem
+from .._protocol.private_key_info import TSS2
+from .found_keys import FoundKey, read_public_facts
 
 _RSA = 0x01
 _ECC = 0x23

@@ -11,15 +11,11 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import (
-    MAX_KEYS_PER_FILE,
-    FoundKey,
-    read_public_facts,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable, KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pkcs8
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import WIREGUARD
+from .._algorithms import BY_NAME
+from .._errors import AlgorithmUnavailable, KeyUnreadable
+from .._keys import der, pkcs8
+from .._protocol.private_key_info import WIREGUARD
+from .found_keys import MAX_KEYS_PER_FILE, FoundKey, read_public_facts
 
 _KEY = rb"([A-Za-z0-9+/]{43}=)"
 _BARE_KEY = re.compile(_KEY + rb"\s{0,4}")

@@ -10,8 +10,8 @@ import os
 import shutil
 import subprocess
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DiskError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._errors import DiskError
+from .._remedies import offer
 
 #: In bytes. Every pipe holds this much, so writing a secret cannot block.
 MAX_SECRET_SIZE = 4096

@@ -5,8 +5,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.headers import resolve
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+from .._usage import untrusted_files
+from .headers import resolve
 
 _MAX_SIZE = 1024 * 1024
 #: Volumes with these options are not LUKS, or keep no data.

@@ -16,11 +16,11 @@ import re
 import secrets
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import x25519_public_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import WrongKeyRecovered
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pkcs8
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
+from .._algorithms import BY_NAME
+from .._errors import WrongKeyRecovered
+from .._keys import der, identity, pkcs8
+from .._model import KeyFacts, PrivateKey
+from . import x25519_public_keys
 
 X25519 = "x25519"
 P256 = "ec-p256"

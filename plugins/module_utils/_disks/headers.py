@@ -14,12 +14,12 @@ import shlex
 import stat
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DiskError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Slot, Volume, VolumeState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._errors import DiskError
+from .._formats import canonical, times
+from .._fs.safe_directories import explain_error
+from .._protocol.disk_keys import Slot, Volume, VolumeState
+from .._remedies import offer
+from . import cryptsetup
 
 #: The member of a LUKS2 token that names the archived key.
 KEY_ID_MEMBER = "keyops-key-id"

@@ -17,10 +17,10 @@ import os
 import re
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup, headers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DiskError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem, Slot, Volume
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._errors import DiskError
+from .._protocol.disk_keys import DiskItem, Slot, Volume
+from .._remedies import offer
+from . import cryptsetup, headers
 
 #: A random key of 256 bits gains nothing from a slow KDF, and this one needs no memory in an initramfs.
 _KDF = ("--pbkdf", "pbkdf2", "--pbkdf-force-iterations", str(headers.ITERATIONS))

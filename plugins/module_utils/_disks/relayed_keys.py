@@ -11,11 +11,11 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key, keyslots
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import NewKey
+from .._errors import record_missing_library
+from .._formats import canonical
+from .._fs import safe_files
+from .._protocol.disk_keys import NewKey
+from . import disk_key, keyslots
 
 try:
     from cryptography.exceptions import InvalidTag

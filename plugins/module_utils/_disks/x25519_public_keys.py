@@ -8,11 +8,8 @@ No data is encrypted to that key, so a library outside the validated module may 
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    record_missing_library,
-)
+from .. import _fips
+from .._errors import AlgorithmUnavailable, record_missing_library
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm

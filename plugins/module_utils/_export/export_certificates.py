@@ -11,11 +11,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+from .._delivery import key_certificates
+from .._errors import ArchiveRefusal
+from .._keys import pem
+from .._usage import eligibility
+from .._usage.key_evidence import CertificateFacts, Evidence
 
 
 @dataclass(frozen=True)

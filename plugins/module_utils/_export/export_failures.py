@@ -8,12 +8,8 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import (
-    ExportItem,
-    FailedExport,
-    Failures,
-)
+from .._errors import KeyopsError
+from .._protocol.key_export import ExportItem, FailedExport, Failures
 
 
 class ExportFailures:

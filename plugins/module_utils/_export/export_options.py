@@ -16,28 +16,19 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import envelope, passwords
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import PROFILES, Profile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.pkcs12_mac import HMAC, PBMAC1
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyReferenceError,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_mode
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import (
-    EncryptToOption,
-    ExportItem,
-    KeyItem,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate as sealing_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
+from .._delivery import envelope, passwords
+from .._delivery.export_profiles import PROFILES, Profile
+from .._delivery.pkcs12_mac import HMAC, PBMAC1
+from .._errors import FormatError, KeyReferenceError, OptionError, record_missing_library
+from .._formats import times
+from .._fs import safe_files
+from .._key_access.key_files import read_mode
+from .._keys import pem, reference
+from .._protocol.key_export import EncryptToOption, ExportItem, KeyItem
+from .._sealing import agent_certificate as sealing_certificates
+from .._sealing import cms_parts
+from .._stores.location import TOKEN, KeyLocation
+from .export_failures import ExportFailures
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm
@@ -198,7 +189,7 @@ def _read_token_spec(item: ExportItem) -> ExportSpec:
     if KeyLocation.parse(item["dest"]).kind is not TOKEN or len(item["keys"]) != 1:
         raise OptionError("format: token takes one key, and its dest is a pkcs11: URI")
     # Imported lazily: an export to a file needs no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+    from .._tokens import uri
 
     uri.parse_key(item["dest"])
     return ExportSpec(item, item["dest"], "token", PROFILES["modern"], HMAC)

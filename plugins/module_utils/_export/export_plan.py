@@ -17,25 +17,18 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
-    export_profiles,
-    key_certificates,
-    pkcs12_summary,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    KeyExists,
-    KeyNotFound,
-    KeyUnreadable,
-    OptionError,
-    WrongPassphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import (
-    ExportSpec,
-    require_writable,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import (
+from .._algorithms import is_kem
+from .._delivery import export_profiles, key_certificates, pkcs12_summary
+from .._errors import FileError, KeyExists, KeyNotFound, KeyUnreadable, OptionError, WrongPassphrase
+from .._exports import ExportVersion
+from .._formats import canonical
+from .._fs import safe_files
+from .._fs.safe_files import ExistingFile
+from .._keys import der, pem
+from .._keys import file as key_file
+from .._remedies import offer
+from .export_options import ExportSpec, require_writable
+from .export_sources import (
     ExportedKeyFacts,
     ExportFacts,
     SourceKey,
@@ -43,13 +36,6 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_so
     describe_provider,
     get_recorded_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import ExportVersion
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import ExistingFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
 
 
 @dataclass(frozen=True)

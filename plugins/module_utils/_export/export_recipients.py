@@ -5,12 +5,12 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_plan import Plan
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import describe_export
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
+from .._errors import FormatError, OptionError
+from .._formats import canonical
+from .._keys import identity, pem
+from .export_options import ExportSpec
+from .export_plan import Plan
+from .export_sources import describe_export
 
 
 def find_key_ids(plan: Plan) -> list[str] | None:

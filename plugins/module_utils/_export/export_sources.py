@@ -19,8 +19,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _exports
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .. import _algorithms, _exports
+from .._errors import (
     AlgorithmError,
     ArchiveRefusal,
     FileMissing,
@@ -29,18 +29,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import ExportRequest, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, signing_evidence, usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering as evidences
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+from .._formats import x509_loading
+from .._key_access.key_files import read_facts
+from .._keys import certificate_parts, reference
+from .._model import KeyFacts
+from .._protocol.key_export import ExportRequest, KeyItem
+from .._remedies import offer
+from .._usage import eligibility, signing_evidence, usages
+from .._usage import evidence_gathering as evidences
+from .._usage.key_evidence import CertificateFacts, Evidence
+from . import export_certificates
+from .export_failures import ExportFailures
+from .export_options import ExportSpec
 
 try:
     from cryptography import x509

@@ -17,7 +17,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, UnknownVersion
+from .._errors import FormatError, UnknownVersion
 
 _MAX_INTEGER = 2**53 - 1
 _HEX = re.compile("[0-9a-f]*")

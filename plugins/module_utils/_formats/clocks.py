@@ -10,8 +10,8 @@ from __future__ import annotations
 
 import datetime
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._remedies import offer
+from . import times
 
 #: Clocks that differ by at most this much agree.
 SKEW = datetime.timedelta(minutes=5)

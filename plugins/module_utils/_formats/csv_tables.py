@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from .._errors import OptionError
 
 _DELIMITERS = ",;\t|"
 #: The last line that may be the header. Titles, empty rows and Excel's ``sep=`` may precede it.

@@ -17,14 +17,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    SignatureInvalid,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
+from .. import _algorithms
+from .._errors import FormatError, OptionError, SignatureInvalid, record_missing_library
+from . import canonical
 
 try:
     from cryptography.exceptions import InvalidSignature

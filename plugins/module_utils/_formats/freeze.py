@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
+from .._errors import FormatError
+from . import canonical, times
 
 VERSION = "keyops-freeze/1"
 _FREEZE_ID_VERSION = "keyops-frozen/1"

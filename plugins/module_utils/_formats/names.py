@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from .._errors import FormatError
 
 # C0, DEL, C1, the Unicode line and paragraph separators, bidirectional marks and overrides (which could disguise a name
 # from the agent who compares it), and lone surrogates.

@@ -9,8 +9,8 @@ import datetime
 import functools
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from .._errors import OptionError
+from . import times
 
 #: The default of ``keyops_rotate_ahead``.
 DEFAULT_AHEAD_DAYS = 30

@@ -18,9 +18,9 @@ import re
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, UnknownVersion
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
+from .._errors import FormatError, OptionError, UnknownVersion
+from . import canonical, times
+from .canonical import check_digest
 
 VERSION = "keyops-record/1"
 WRAPPED_KEY_VERSION = "keyops-record/2"

@@ -8,7 +8,7 @@ from __future__ import annotations
 import datetime
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from .._errors import FormatError
 
 #: This is ten times as fast as strptime, and an audit parses several timestamps for each key.
 _TIMESTAMP = re.compile("([1-9][0-9]{3})-([0-9]{2})-([0-9]{2})T([0-9]{2}):([0-9]{2}):([0-9]{2})Z")

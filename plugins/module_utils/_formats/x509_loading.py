@@ -16,7 +16,7 @@ import contextlib
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from .._errors import FormatError
 
 if TYPE_CHECKING:
     from cryptography import x509

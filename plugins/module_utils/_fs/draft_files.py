@@ -18,14 +18,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
-    extended_attributes,
-    file_owners,
-    safe_directories,
-    selinux_labels,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
+from .. import _platform
+from . import extended_attributes, file_owners, safe_directories, selinux_labels
+from .safe_directories import explain_error
 
 #: Concurrent fsync calls share the journal's commits. In measurements, more than 4 threads gained nothing.
 _SYNC_THREADS = 4

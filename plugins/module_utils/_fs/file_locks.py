@@ -20,9 +20,9 @@ import stat
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform, _sync_points
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
+from .. import _platform, _sync_points
+from .._errors import FileError, KeyopsError
+from . import safe_directories
 
 _RETRY_SECONDS = 0.02
 #: Seconds to wait for a directory lock, whose holder only renames or removes files.

@@ -8,8 +8,8 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform, _predictions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
+from .. import _platform, _predictions
+from .._errors import FileError
 
 #: In check mode, the ID of a user or group that an earlier task would create. No file has this ID.
 _PLACEHOLDER_ID = 2**32 - 2

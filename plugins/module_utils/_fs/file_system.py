@@ -10,9 +10,9 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
+from .. import _platform
+from .._errors import KeyopsError
+from .draft_files import NewFile
 
 #: Private keys and our own formats are far smaller.
 DEFAULT_LIMIT = 1024 * 1024

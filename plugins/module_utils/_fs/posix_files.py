@@ -11,26 +11,13 @@ import os
 import stat
 from collections.abc import Callable, Collection, Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
-    extended_attributes,
-    file_locks,
-    file_owners,
-    safe_directories,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile, create_drafts, sync
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.file_system import (
-    DEFAULT_LIMIT,
-    ExistingFile,
-    Protection,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import (
-    IS_DIRECTORY,
-    closing,
-    explain_error,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .. import _platform
+from .._errors import FileError, FileMissing, KeyopsError
+from .._remedies import offer
+from . import extended_attributes, file_locks, file_owners, safe_directories
+from .draft_files import NewFile, create_drafts, sync
+from .file_system import DEFAULT_LIMIT, ExistingFile, Protection
+from .safe_directories import IS_DIRECTORY, closing, explain_error
 
 #: The number of files written at once, each with an open descriptor (the usual limit of a process is 1024).
 _BATCH_SIZE = 256

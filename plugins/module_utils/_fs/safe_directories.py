@@ -21,10 +21,10 @@ import stat
 from collections import deque
 from collections.abc import Collection, Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform, _predictions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import selinux_labels
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .. import _platform, _predictions
+from .._errors import FileError, FileMissing
+from .._remedies import offer
+from . import selinux_labels
 
 _TEMPORARY_NAME = re.compile(r"\.keyops-[0-9a-f]{16}\.tmp")
 _O_PATH = getattr(os, "O_PATH", os.O_RDONLY)

@@ -20,17 +20,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Collection, Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
-    posix_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.file_system import (
-    DEFAULT_LIMIT,
-    ExistingFile,
-    FileSystem,
-    Protection,
-)
+from .._errors import FileMissing, KeyopsError
+from . import posix_files
+from .draft_files import NewFile
+from .file_system import DEFAULT_LIMIT, ExistingFile, FileSystem, Protection
 
 _file_system: FileSystem = posix_files
 

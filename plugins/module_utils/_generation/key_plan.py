@@ -18,27 +18,16 @@ import os
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
-    DEFAULT_BY_USAGE,
-    check_can_generate,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
-    ExistingKey,
-    GeneratingStore,
-    KeySpec,
-    PlannedAction,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    check_new_passphrase,
-    read_mode,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usage_attribute
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.capabilities import Capabilities
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
+from .._algorithms import DEFAULT_BY_USAGE, check_can_generate
+from .._errors import KeyExists, KeyopsError, OptionError
+from .._key_access import key_bundles, key_removal
+from .._key_access.key_files import check_new_passphrase, read_mode
+from .._keys import usage_attribute
+from .._protocol.private_key import KeyItem
+from .._remedies import offer
+from .._stores.capabilities import Capabilities
+from .._stores.location import KeyLocation, StoreKind
+from .store import ExistingKey, GeneratingStore, KeySpec, PlannedAction
 
 #: By option, the values that have no effect. A store that enforces no key attributes accepts only these.
 _KEY_ATTRIBUTE_OPTIONS: dict[str, list[object]] = {
@@ -240,7 +229,7 @@ def _build_removal_candidate(decision: PlannedAction) -> key_removal.Candidate:
     embedded = []
     if spec.is_bundle:
         # Not at the top: few keys share a file with their certificate.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+        from .._certification import certificate_files
 
         embedded = certificate_files.read_key_certificates(spec.path, facts.key_id, spec.passphrase)
     elif spec.certificate:

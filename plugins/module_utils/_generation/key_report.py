@@ -10,20 +10,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import ExistingKey, PlannedAction
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    NEW_MODE,
-    choose_next_protection,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import (
-    KeyDescription,
-    ProvisionReply,
-    Row,
-)
+from .. import _platform
+from .._host_task import FlowResult
+from .._key_access.key_files import NEW_MODE, choose_next_protection
+from .._keys import pem
+from .._protocol.common import Diff
+from .._protocol.private_key import KeyDescription, ProvisionReply, Row
+from .store import ExistingKey, PlannedAction
 
 #: By planned action, its name in the result.
 _REPORTED_ACTIONS = {

@@ -12,18 +12,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import PlannedAction
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import (
-    key_removal,
-    removal_evidence,
-    removal_reasons,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
-    OperatorRequest,
-    UnusedSuccessor,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import ProvisionRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._key_access import key_removal, removal_evidence, removal_reasons
+from .._key_access.removal_evidence import OperatorRequest, UnusedSuccessor
+from .._protocol.private_key import ProvisionRequest
+from .._remedies import offer
+from .store import PlannedAction
 
 
 def spare_if_unchecked(decision: PlannedAction, request: ProvisionRequest) -> PlannedAction:

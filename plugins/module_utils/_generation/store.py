@@ -10,13 +10,13 @@ from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import Optional, Protocol, runtime_checkable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import DEFAULT_BY_USAGE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem, StoreDetails
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import StoreKind
+from .._algorithms import DEFAULT_BY_USAGE
+from .._fs import safe_files
+from .._key_access import key_removal
+from .._model import KeyFacts, Receipt
+from .._protocol.common import Presealing
+from .._protocol.private_key import KeyItem, StoreDetails
+from .._stores.location import StoreKind
 
 
 @dataclass(frozen=True)

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import InspectedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+from .._errors import KeyopsError
+from .._protocol import key_rotation
+from .._protocol import private_key_info as protocol
+from .._rotation import rotation_certificates
+from .._usage import untrusted_files
+from .store import InspectedKey
 
 
 def build_rows(

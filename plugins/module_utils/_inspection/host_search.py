@@ -20,25 +20,16 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe, search
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.found_keys import MAX_PUBLIC_KEY_BYTES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import (
-    FileInfo,
-    Inventory,
-    LocatedCertificate,
-    LocatedEntry,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    directory_certificates,
-    ssh,
-    untrusted_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_walk import Limits
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .. import _fips
+from .._discovery import describe, search
+from .._discovery.found_keys import MAX_PUBLIC_KEY_BYTES
+from .._discovery.search import FileInfo, Inventory, LocatedCertificate, LocatedEntry
+from .._errors import FormatError, OptionError
+from .._keys import certificate_parts, identity
+from .._protocol import private_key_info as protocol
+from .._usage import directory_certificates, ssh, untrusted_files
+from .._usage.directory_walk import Limits
+from .._usage.key_evidence import CertificateFacts
 
 #: The size in bytes of the largest certificate or CSR whose content is returned.
 _MAX_CONTENT_BYTES = 32 * 1024

@@ -13,26 +13,20 @@ import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import Inventory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import KeptKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
-    EXPORT,
-    PUBLIC_FILE,
-    KeptFileRow,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_predecessor_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .. import _exports
+from .._ca import ca_replies
+from .._discovery import describe
+from .._discovery.search import Inventory
+from .._errors import FileError, FormatError, StateError
+from .._formats import canonical
+from .._fs import safe_files
+from .._keys import certificate_parts
+from .._model import Receipt
+from .._protocol.private_key_info import EXPORT, PUBLIC_FILE, KeptFileRow
+from .._stores.location import build_predecessor_name
+from .._usage import untrusted_files
+from .._usage.key_evidence import CertificateFacts
+from .store import KeptKey
 
 _UNINSTALLED_FORMAT = b'"format":"keyops-uninstalled/1"'
 

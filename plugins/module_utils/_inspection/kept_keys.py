@@ -12,23 +12,15 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import LocatedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import KeptKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
-    PREDECESSOR,
-    SUCCESSOR,
-    KeyItem,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-    build_predecessor_name,
-    build_successor_name,
-)
+from .._discovery.search import LocatedKey
+from .._errors import FileError, KeyUnreadable, StateError
+from .._key_access import key_bundles, key_files
+from .._keys import reference
+from .._model import KeyFacts
+from .._protocol.private_key_info import PREDECESSOR, SUCCESSOR, KeyItem
+from .._rotation import replaced_keys, rotation_files
+from .._stores.location import KeyLocation, build_predecessor_name, build_successor_name
+from .store import KeptKey
 
 
 def find_in_files(

@@ -8,15 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import LocatedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import (
-    InspectedKey,
-    Inspection,
-    build_found_item,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import map_by_kind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
+from .._discovery.search import LocatedKey
+from .._protocol.private_key_info import KeyItem
+from .._stores.batches import map_by_kind
+from .._stores.location import KeyLocation, StoreKind
+from .store import InspectedKey, Inspection, build_found_item
 
 
 def combine(
@@ -43,7 +39,7 @@ def _add_found_files(
 ) -> None:
     """Add the keys that the search found, except those in files that the option ``keys`` names."""
     # Imported here, because only a search needs it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import kept_keys
+    from . import kept_keys
 
     host.kept += kept_keys.find_in_files(items, found_keys, state_dir, host.problems)
     kept_facts = {kept.location: kept.facts for kept in host.kept}

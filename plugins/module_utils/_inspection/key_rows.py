@@ -9,27 +9,16 @@ import base64
 import re
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages, describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    ArchiveRefusal,
-    KeyopsError,
-    KeyUnreadable,
-    NotWrappable,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import InspectedKey, Inspection
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    eligibility,
-    encryption_evidence,
-    evidence_gathering,
-    untrusted_files,
-    usages,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+from .._certification import certificate_files
+from .._discovery import certified_usages, describe
+from .._errors import ArchiveRefusal, KeyopsError, KeyUnreadable, NotWrappable
+from .._model import Receipt
+from .._protocol import private_key_info as protocol
+from .._protocol.common import ErrorRow
+from .._usage import eligibility, encryption_evidence, evidence_gathering, untrusted_files, usages
+from .._usage.key_evidence import CertificateFacts, Evidence
+from . import host_search
+from .store import InspectedKey, Inspection
 
 #: The maximum number of nearby certificates, and of SSH uses, that are returned per key; all of them are evaluated.
 #: Without a limit, an attacker who copies both keys and certificates could multiply the size of the result.

@@ -20,42 +20,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import (
-    certificate_choice,
-    file_contents,
-    key_managers,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.certificate_choice import CertificateFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import (
-    Inventory,
-    LocatedCertificate,
-    LocatedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmError,
-    ArchiveRefusal,
-    KeyopsError,
-    KeyUnreadable,
-    OptionError,
-    WrongPassphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search, proposed_usage
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
-    AGE,
-    AGE_EMBEDDED,
-    TSS2,
-    WIREGUARD,
-    CertificatePaths,
-    ProposalRow,
-    ProposedItem,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files import key_formats
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eligibility, untrusted_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
+from .. import _algorithms
+from .._discovery import certificate_choice, file_contents, key_managers
+from .._discovery.certificate_choice import CertificateFile
+from .._discovery.search import Inventory, LocatedCertificate, LocatedKey
+from .._errors import AlgorithmError, ArchiveRefusal, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
+from .._generation import key_file_warnings
+from .._key_access import key_bundles, key_files
+from .._protocol import key_rotation
+from .._protocol.private_key_info import AGE, AGE_EMBEDDED, TSS2, WIREGUARD, CertificatePaths, ProposalRow, ProposedItem
+from .._stores.files import key_formats
+from .._usage import eligibility, untrusted_files
+from .._usage.key_evidence import Evidence
+from . import host_search, proposed_usage
 
 _CONVERSION_REMEDY = "convert it with keytool -importkeystore -deststoretype PKCS12"
 _UNSUPPORTED = {

@@ -12,22 +12,17 @@ from __future__ import annotations
 import warnings
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages, describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.certificate_choice import CertificateFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    UnknownUsageRefused,
-    UsageConflictRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import key_id_placeholder, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import PartialContentOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import ProposedRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, eligibility, usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+from .. import _algorithms
+from .._discovery import certified_usages, describe
+from .._discovery.certificate_choice import CertificateFile
+from .._errors import FormatError, OptionError, UnknownUsageRefused, UsageConflictRefused
+from .._formats import key_id_placeholder, x509_loading
+from .._keys.usage_attribute import CONFLICT
+from .._model import KeyFacts
+from .._protocol.csr_content import PartialContentOptions
+from .._protocol.private_key_info import ProposedRequest
+from .._usage import csr_profiles, eligibility, usages
+from .._usage.key_evidence import CertificateFacts, Evidence
 
 _EMAIL_ADDRESS_ATTRIBUTE = "1.2.840.113549.1.9.1="
 _DUAL_USE_REMEDY = "use one key per usage (docs/reference/usage.md)"

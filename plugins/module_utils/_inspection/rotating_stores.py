@@ -8,21 +8,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import kept_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import (
-    InspectedKey,
-    InspectingStore,
-    Inspection,
-    KeptKey,
-    build_found_item,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import normalize
+from .. import _options
+from .._errors import KeyopsError
+from .._protocol import key_rotation
+from .._protocol.private_key_info import KeyItem
+from .._rotation import rotation_files
+from .._rotation.store import RotatingStore, Rotation, StoredKey
+from .._stores.location import normalize
+from . import kept_keys
+from .store import InspectedKey, InspectingStore, Inspection, KeptKey, build_found_item
 
 
 class RotatingStoreInspection(InspectingStore):

@@ -13,12 +13,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Protocol, runtime_checkable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import FileInfo
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import KeyItem, TokenRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import evidence_gathering
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._discovery.search import FileInfo
+from .._errors import KeyopsError
+from .._model import KeyFacts
+from .._protocol.private_key_info import KeyItem, TokenRow
+from .._usage import evidence_gathering
+from .._usage.key_evidence import CertificateFacts
 
 
 @dataclass(frozen=True)

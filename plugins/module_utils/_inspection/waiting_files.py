@@ -8,9 +8,9 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import Inventory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import EXPORT, KeptFileRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+from .._discovery.search import Inventory
+from .._protocol.private_key_info import EXPORT, KeptFileRow
+from .._usage import untrusted_files
 
 
 def list_taken(waiting: Iterable[str]) -> list[str]:

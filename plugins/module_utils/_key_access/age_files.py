@@ -18,13 +18,13 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing, KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem_causes, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._errors import FileError, FileMissing, KeyUnreadable
+from .._formats import age_locations
+from .._fs import safe_files
+from .._keys import pem_causes, reference
+from .._keys.containers import age
+from .._model import PrivateKey
+from .._remedies import offer
 
 
 @dataclass(frozen=True)

@@ -15,10 +15,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
+from .._errors import KeyUnreadable
+from .._keys import file as key_file
+from .._keys import pem
+from .._model import KeyFacts, PrivateKey
 
 #: A SEQUENCE that starts with version 3, which no other key format has.
 _PKCS12 = re.compile(rb"\x30(?:\x80|[\x00-\x7f]|\x81.|\x82..|\x83...)\x02\x01\x03\x30", re.DOTALL)
@@ -54,7 +54,7 @@ def is_keystore(content: bytes) -> bool:
 
 def import_keystores() -> Any:
     """Import and return the Python module for PKCS#12 keystores, which most hosts do not need."""
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import service_keystores
+    from .._delivery import service_keystores
 
     return service_keystores
 

@@ -5,12 +5,12 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._errors import KeyopsError, KeyUnreadable
+from .._fs import safe_files
+from .._keys import file as key_file
+from .._keys import reference
+from .._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
+from .._stores.location import KeyLocation
 
 
 def read(location: str) -> KeyFileFacts:

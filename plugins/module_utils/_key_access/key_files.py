@@ -9,19 +9,13 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileMissing,
-    KeyNotFound,
-    KeyopsError,
-    KeyUnreadable,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
+from .._errors import FileMissing, KeyNotFound, KeyopsError, KeyUnreadable, OptionError
+from .._formats import age_locations
+from .._fs import safe_files
+from .._keys import file as key_file
+from .._keys import reference
+from .._model import KeyFacts, PrivateKey
+from . import key_bundles
 
 #: Only the owner and the group may ever access a key.
 WIDEST_MODE = 0o660
@@ -40,7 +34,7 @@ def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
     """
     if age_locations.is_identity(path):  # this stored form of a location selects a line of its file
         # Imported lazily: most hosts have no age identities.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
+        from . import age_files
 
         identity = age_files.read(path).find(path)
         return identity.facts if identity else None
@@ -74,7 +68,7 @@ def load_validated(path: str, passphrase: str | None) -> tuple[PrivateKey, objec
     """
     if age_locations.is_identity(path):  # this stored form of a location selects a line of its file
         # Imported lazily: most hosts have no age identities.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
+        from . import age_files
 
         key = age_files.load(path)
         return key, key_file.validate_and_load(key)

@@ -12,25 +12,15 @@ import hashlib
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyUnreadable,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_bundles import is_keystore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    MAX_KEY_FILE_SIZE,
-    load_validated,
-    path_in_errors,
-    read_content,
-    read_facts,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import key_validation, pem, pkcs8, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
+from .. import _fips
+from .._errors import FormatError, KeyUnreadable, record_missing_library
+from .._formats import age_locations
+from .._fs import safe_files
+from .._keys import file as key_file
+from .._keys import key_validation, pem, pkcs8, reference
+from .._model import KeyFacts, PrivateKey
+from .key_bundles import is_keystore
+from .key_files import MAX_KEY_FILE_SIZE, load_validated, path_in_errors, read_content, read_facts
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm
@@ -39,7 +29,7 @@ except ImportError as error:
     record_missing_library(error)
 
 if TYPE_CHECKING:  # certificates are read only from PKCS#12 files, which are rare
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+    from .._usage.key_evidence import CertificateFacts
 
 
 def is_encrypted(content: bytes) -> bool:
@@ -51,7 +41,7 @@ def is_encrypted(content: bytes) -> bool:
 
 def _import_pkcs12_keys() -> Any:
     # Imported lazily: most keys are not in PKCS#12 files.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import pkcs12_keys
+    from .._delivery import pkcs12_keys
 
     return pkcs12_keys
 
@@ -62,7 +52,7 @@ def _load_for_decryption(content: bytes, passphrase: str | None) -> PrivateKey:
         return key_file.load(content, passphrase)
     except KeyUnreadable as error:
         # Imported lazily: many keys have no passphrase.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import key_decryption
+        from .._keys.containers import key_decryption
 
         if not isinstance(error.__cause__, key_decryption.TypeHidden):
             raise
@@ -165,10 +155,7 @@ class KeyReader:
     def _cache_pkcs12(self, content: bytes, path: str, passphrase: str | None) -> None:
         """Decrypt and cache a PKCS#12 file, and collect its certificates."""
         # Imported lazily: most keys are not in PKCS#12 files.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-            certificate_reading,
-            untrusted_files,
-        )
+        from .._usage import certificate_reading, untrusted_files
 
         bundle = _import_pkcs12_keys().read(content, passphrase)
         self._bundles[content, passphrase] = bundle

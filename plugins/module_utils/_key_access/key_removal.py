@@ -22,20 +22,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING, can_only_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, NotArchivedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
-    RecoverableArchive,
-    RemovalEvidence,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from .. import _receipts
+from .._algorithms import SIGNING, can_only_sign
+from .._errors import FileError, FormatError, NotArchivedRefused
+from .._fs import safe_files
+from .._model import KeyFacts
+from . import removal_reasons
+from .removal_evidence import RecoverableArchive, RemovalEvidence
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+    from .._tokens.key_pairs import Pair
+    from .._usage.key_evidence import CertificateFacts, Evidence
 
 
 @dataclass(frozen=True)
@@ -118,7 +115,7 @@ def inspect(candidates: Sequence[Candidate], state_dir: str) -> list[Removal]:
     if not candidates:
         return []
     # Imported lazily: most runs remove nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import encryption_evidence
+    from .._usage import encryption_evidence
 
     evidence, unreadable = _gather_evidence(candidates, state_dir)
     removals = []
@@ -146,7 +143,7 @@ def inspect(candidates: Sequence[Candidate], state_dir: str) -> list[Removal]:
 
 def _is_ca(candidate: Candidate, evidence: Sequence[Evidence]) -> bool:
     """Return whether a key's usage, or any of its certificates, is a CA's."""
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_evidence
+    from .._usage import ca_evidence
 
     if ca_evidence.USAGE in (candidate.facts.bound_usage, candidate.declared_usage):
         return True
@@ -164,8 +161,8 @@ def _gather_evidence(
 
     Return these (one entry per path of the key) and the errors about unreadable certificates, both by the key's index.
     """
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import encryption_evidence, evidence_gathering
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
+    from .._usage import encryption_evidence, evidence_gathering
+    from .._usage.key_evidence import Evidence
 
     evidence: dict[int, list[Evidence]] = {}
     unreadable: dict[int, str] = {}
@@ -253,7 +250,7 @@ def replace_files(replacements: Sequence[Replacement]) -> None:
 def remove_identities(permits: Mapping[str, Permit], old: safe_files.ExistingFile) -> None:
     """Remove identities, by key ID, from an unchanged age identity file; and the file if only comments remain."""
     # Imported lazily: most hosts have no age identities.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
+    from .._keys.containers import age
 
     for key_id, permit in permits.items():
         _require_same_key(permit, key_id)
@@ -268,7 +265,7 @@ def remove_identities(permits: Mapping[str, Permit], old: safe_files.ExistingFil
 def destroy_on_token(permit: Permit, pair: Pair, label: str | None = None) -> None:
     """Destroy a key pair on a token that ``permit`` authorizes destroying; ``label`` marks it as removed meanwhile."""
     # Imported lazily: keys in files need no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
+    from .._tokens import key_pairs
 
     _require_same_key(permit, pair.private.key_id or "")
     key_pairs.destroy(pair, label)

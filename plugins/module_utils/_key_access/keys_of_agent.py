@@ -11,15 +11,12 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from typing import Any, TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files, personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import (
-    AgentKeyOptions,
-    PostQuantumKeyOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._errors import KeyopsError
+from .._keys import reference
+from .._protocol.agent_keys import AgentKeyOptions, PostQuantumKeyOptions
+from .._recovery import release
+from .._stores.location import KeyLocation
+from . import key_files, personal_keys
 
 _POST_QUANTUM_FILE_NAME = "post-quantum.key"
 
@@ -85,7 +82,7 @@ def _load_post_quantum_key(path: str, passphrase: str | None) -> Any:
         FileError, KeyUnreadable, WrongPassphrase, MissingLibrary: The message starts with the option's name.
     """
     # Imported lazily: many agents have no such key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+    from .._sealing import post_quantum_keys
 
     try:
         return post_quantum_keys.read_file(key_files.read_content(path), passphrase)

@@ -15,10 +15,10 @@ import hashlib
 import os
 from collections.abc import Collection, Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Reason
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
+from .._fs import safe_files
+from .._tokens import objects
+from .._tokens.library import TokenFacts
+from .removal_reasons import Reason
 
 
 def build_token_prefix(token: TokenFacts) -> str:

@@ -16,24 +16,17 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyExists,
-    KeyopsError,
-    OptionError,
-    TokenAmbiguous,
-    TokenError,
-    TokenMissing,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import untested_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.leftover_notes import LeftoverNotes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import capabilities, objects, session
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.capabilities import Capabilities
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+from .._errors import KeyExists, KeyopsError, OptionError, TokenAmbiguous, TokenError, TokenMissing
+from .._remedies import offer
+from .._tokens import capabilities, objects, session
+from .._tokens import library as libraries
+from .._tokens.capabilities import Capabilities
+from .._tokens.key_pairs import Pair
+from .._tokens.library import TokenFacts
+from .._tokens.objects import TokenObject
+from .._tokens.uri import TokenUri
+from . import untested_keys
+from .leftover_notes import LeftoverNotes
 
 #: The labels of objects whose creation or removal was interrupted.
 _LEFTOVER_LABELS = (objects.UNFINISHED, objects.REMOVED)

@@ -14,9 +14,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._errors import KeyReferenceError, OptionError
+from .._stores.location import KeyLocation
+from .key_files import read_private_key
 
 
 class KeyRing(ExitStack):
@@ -64,7 +64,7 @@ def open_keys(
         return
 
     # Imported lazily: an agent with key files needs no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins
+    from .._tokens import card_logins
 
     requested = []
     for name in with_login:
@@ -94,7 +94,7 @@ def _check_credentials(params: Mapping[str, Any], name: str, needs_login: bool) 
 def _parse_uri(text: str, name: str) -> Any:
     """Parse a key's PKCS#11 URI, prefixing errors with the option's name."""
     # Imported lazily: an agent with key files needs no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+    from .._tokens import uri
 
     try:
         return uri.parse_key(text)

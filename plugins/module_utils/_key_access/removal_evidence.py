@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.removal import EvidenceMessage
+from .._protocol.removal import EvidenceMessage
 
 
 @dataclass(frozen=True)

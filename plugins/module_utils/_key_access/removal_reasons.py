@@ -15,9 +15,9 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_evidence
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RemovalEvidence
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._remedies import offer
+from . import removal_evidence
+from .removal_evidence import RemovalEvidence
 
 
 class Reason(enum.Enum):

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, untrusted_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._errors import FormatError
+from .._tokens import objects
+from .._tokens.library import TokenFacts
+from .._tokens.objects import TokenObject
+from .._usage import certificate_reading, untrusted_files
+from .._usage.key_evidence import CertificateFacts
 
 
 def read(

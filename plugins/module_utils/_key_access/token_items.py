@@ -9,13 +9,13 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_info import TokenFactsRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session, uri
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+from .._errors import KeyopsError, OptionError
+from .._protocol.hsm_info import TokenFactsRow
+from .._tokens import library as libraries
+from .._tokens import session, uri
+from .._tokens.library import TokenFacts
+from .._tokens.uri import TokenUri
+from .key_files import choose_lock_directory
 
 #: The parts of a PKCS#11 URI that select a token.
 TOKEN_PARTS = ("token", "manufacturer", "model", "serial")

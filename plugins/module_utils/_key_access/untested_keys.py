@@ -12,9 +12,9 @@ from __future__ import annotations
 import hashlib
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
+from .._fs import safe_files
+from .._remedies import offer
+from .._tokens.library import TokenFacts
 
 
 class UntestedKeys:

@@ -7,21 +7,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, WrongKeyRecovered
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
-    recovered_certificates,
-    recovered_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import RecoveredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.pending_requests import PendingRecovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._disks import disk_key
+from .._errors import KeyExists, WrongKeyRecovered
+from .._fs import safe_files
+from .._keys import reference
+from .._model import PrivateKey
+from .._protocol.approvals import KeysRequest
+from .._protocol.key_recovery import KeyItem
+from .._recovery.approved_keys import RecoveredKey
+from .._recovery.pending_requests import PendingRecovery
+from .._remedies import offer
+from . import recovered_certificates, recovered_files
+from .store import InstallingStore, KeyToInstall
 
 
 class DiskKeyFiles(InstallingStore):

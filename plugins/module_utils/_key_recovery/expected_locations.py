@@ -11,8 +11,8 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._stores import spellings
+from .._stores.location import KeyLocation
 
 
 def is_declared_move(earlier: str, destination: str, declared: Sequence[str]) -> bool:

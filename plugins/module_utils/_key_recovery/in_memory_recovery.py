@@ -15,28 +15,14 @@ import contextlib
 import os
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    FrozenRefused,
-    RequestMismatch,
-    StateError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
-    KeysRequest,
-    LayerKeyReply,
-    LayerKeyRequest,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import (
-    approved_keys,
-    pending_requests,
-    revisions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._errors import FormatError, FrozenRefused, RequestMismatch, StateError, record_missing_library
+from .._formats import canonical, record, times
+from .._host_task import FlowResult
+from .._protocol import key_recovery
+from .._protocol.approvals import KeysRequest, LayerKeyReply, LayerKeyRequest
+from .._recovery import approved_keys, pending_requests, revisions
+from .._statements import request_statement as requests
+from .._stores.location import KeyLocation
 
 try:
     from cryptography.hazmat.primitives import serialization

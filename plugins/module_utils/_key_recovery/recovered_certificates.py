@@ -15,17 +15,17 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.recovered_chains import ChainFinder
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import IntoOption, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
+from .._errors import FileError, FormatError, OptionError
+from .._formats import canonical
+from .._formats.record import Record
+from .._fs import file_owners, safe_files
+from .._key_access import key_bundles
+from .._key_access.key_files import choose_next_protection
+from .._keys import pem
+from .._protocol.common import Diff
+from .._protocol.key_recovery import IntoOption, KeyItem
+from .._recovery import archived_certificates
+from .recovered_chains import ChainFinder
 
 #: Certificates are world-readable. An existing file keeps its own mode.
 _CERTIFICATE_FILE_MODE = 0o644

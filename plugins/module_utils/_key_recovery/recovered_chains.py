@@ -16,14 +16,14 @@ import os
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files, kept_chains
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import ChainSources
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._certification import certificate_files, kept_chains
+from .._discovery import describe
+from .._errors import FileError, FormatError
+from .._formats import x509_loading
+from .._protocol.key_recovery import ChainSources
+from .._remedies import offer
+from .._usage import certificate_reading
+from .._usage.key_evidence import CertificateFacts
 
 
 class ChainFinder:

@@ -7,15 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    check_new_passphrase,
-    read_mode,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._errors import KeyExists, OptionError
+from .._fs import safe_files
+from .._key_access.key_files import check_new_passphrase, read_mode
+from .._keys import reference
+from .._protocol.key_recovery import KeyItem
+from .._remedies import offer
 
 
 def read_path(item: KeyItem) -> str:

@@ -9,15 +9,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Protocol, runtime_checkable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import in_memory_recovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import RecoveredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.pending_requests import PendingRecovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from .._certification.store import WantedCertificate
+from .._model import PrivateKey
+from .._protocol.approvals import KeysRequest
+from .._protocol.common import Presealing
+from .._protocol.key_recovery import KeyItem
+from .._recovery.approved_keys import RecoveredKey
+from .._recovery.pending_requests import PendingRecovery
+from .._statements.request_statement import RecoveryRequest
+from . import in_memory_recovery
 
 
 @dataclass(frozen=True)

@@ -5,10 +5,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME, CURVES, RFC8410_TYPES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
+from .. import _fips
+from .._algorithms import BY_NAME, CURVES, RFC8410_TYPES
+from .._errors import record_missing_library
+from . import post_quantum
 
 try:
     from cryptography.hazmat.primitives.asymmetric import ec

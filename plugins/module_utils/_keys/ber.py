@@ -10,8 +10,8 @@ so is the work, by the size of the file.
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from .._errors import FormatError
+from . import der
 
 _MAX_DEPTH = 32
 _MAX_ELEMENTS = 50_000

@@ -12,9 +12,9 @@ import functools
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.der import Element
+from .._errors import FormatError
+from . import der
+from .der import Element
 
 CERTIFICATE = "certificate"
 CSR = "certificate request"

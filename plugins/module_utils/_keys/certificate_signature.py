@@ -11,9 +11,9 @@ from __future__ import annotations
 import enum
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from .. import _algorithms
+from .._errors import record_missing_library
+from . import identity
 
 try:
     from cryptography import x509

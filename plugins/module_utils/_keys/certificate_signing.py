@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from .. import _algorithms, _fips
+from .._errors import record_missing_library
+from .._formats import x509_loading
+from . import der
 
 try:
     from cryptography import x509

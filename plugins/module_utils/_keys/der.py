@@ -14,7 +14,7 @@ import functools
 import re
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from .._errors import FormatError
 
 INTEGER = 0x02
 BIT_STRING = 0x03

@@ -13,8 +13,8 @@ from __future__ import annotations
 
 import hashlib
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from .._errors import FormatError
+from . import der
 
 _UNKNOWN_CURVE_MESSAGE = "the key has explicit curve parameters that match no supported elliptic curve"
 

@@ -20,16 +20,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyUnreadable,
-    WrongPassphrase,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, key_validation, pem, pkcs8
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .. import _fips
+from .._errors import FormatError, KeyUnreadable, WrongPassphrase, record_missing_library
+from .._model import KeyFacts, PrivateKey
+from .._remedies import offer
+from . import der, identity, key_validation, pem, pkcs8
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm
@@ -61,7 +56,7 @@ def read_facts(data: bytes, passphrase: str | None = None, check_match: bool = F
         source = _detect_format(data)
         if source.container == "openssh":
             # Imported lazily: most keys are in other formats.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
+            from .containers import openssh
 
             public_key = openssh.extract_public_key(source.content)
             return _build_facts(public_key, identity.read_algorithm_name(public_key), None, "openssh")
@@ -116,7 +111,7 @@ def serialize_pkcs8(pkcs8_key: bytes, passphrase: str | None = None) -> bytes:
     if passphrase is None:
         return pem.write("PRIVATE KEY", pkcs8_key)
     # Imported lazily: many keys have no passphrase.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2
+    from .containers import pbes2
 
     return pem.write("ENCRYPTED PRIVATE KEY", pbes2.encrypt(pkcs8_key, passphrase))
 
@@ -171,7 +166,7 @@ def _detect_format(data: bytes) -> _KeyFile:
     block = pem.read_private_key_block(data)
     if block.label == "OPENSSH PRIVATE KEY":
         # Imported lazily: most keys are in other formats.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
+        from .containers import openssh
 
         return _KeyFile("openssh", openssh.is_encrypted(block.content), block.content, block)
     if block.encrypted:
@@ -213,11 +208,11 @@ def _decode_key(source: _KeyFile, passphrase: str | None) -> pkcs8.PrivateKeyInf
         return pkcs8.parse(source.content)
     if source.container == "traditional" and not source.encrypted:
         # Imported lazily: new keys are PKCS#8.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import traditional
+        from .containers import traditional
 
         return traditional.parse(source.content)
     # Imported lazily: many keys have no passphrase.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import key_decryption
+    from .containers import key_decryption
 
     if source.container == "encrypted-pkcs8":
         return key_decryption.decrypt_pkcs8(source.content, passphrase or "")
@@ -228,7 +223,7 @@ def _decode_key(source: _KeyFile, passphrase: str | None) -> pkcs8.PrivateKeyInf
         passphrase = None
     if source.container == "openssh" and _fips.is_enabled():
         # Imported lazily: most hosts are not in FIPS mode.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import availability
+        from . import availability
 
         availability.require(read_facts(text).algorithm)  # the loader's refusal looks like a missing bcrypt
     return key_decryption.load_with_cryptography(loader_name, text, passphrase)

@@ -10,19 +10,12 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
-    BY_NAME,
-    NONSIGNING,
-    check_can_generate,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import availability
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
+from .. import _platform
+from .._algorithms import BY_NAME, NONSIGNING, check_can_generate
+from .._errors import AlgorithmError, record_missing_library
+from .._model import PrivateKey
+from . import availability
+from . import file as key_file
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm
@@ -94,7 +87,7 @@ def _generate_key(algorithm: str, usage: str) -> PrivateKey:
     if usage in NONSIGNING:
         return key
     # Not at the top: only a new signing key needs a proof.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+    from .._statements import signing_proof
 
     # Sign now, because loading an RSA key again costs as much as generating it.
     return replace(key, signing_proof=signing_proof.require_proof(key_object, key.facts.key_id))

@@ -16,14 +16,10 @@ import functools
 import hashlib
 from typing import Any, NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
-    CURVES,
-    POST_QUANTUM_TYPES,
-    RFC8410_TYPES,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from .. import _fips
+from .._algorithms import CURVES, POST_QUANTUM_TYPES, RFC8410_TYPES
+from .._errors import FormatError, record_missing_library
+from . import der
 
 try:
     from cryptography.hazmat.primitives import serialization
@@ -69,7 +65,7 @@ def secret_id(public_key: bytes) -> str:
     parts = _parse_public_key(public_key)
     if parts.oid == _ED25519:
         # Imported lazily: most keys are of other types.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
+        from . import curve25519
 
         return curve25519.find_converted_id(public_key) or key_id(public_key)
     if parts.oid not in (RSA, RSASSA_PSS):
@@ -176,7 +172,7 @@ def read_curve_oid(parameters: der.Element | None) -> str:
     if parameters.tag == der.OID:
         return der.read_oid(parameters)
     # Imported lazily: nearly every key names its curve.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import explicit_curve
+    from . import explicit_curve
 
     curve, generator = explicit_curve.read(parameters)
     if encode_ec_public_key(curve, generator) != _compute_generator(curve):

@@ -18,9 +18,9 @@ import math
 import os
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8
+from .. import _fips
+from .._errors import FormatError, record_missing_library
+from . import identity, pkcs8
 
 try:
     from cryptography.hazmat.primitives import hashes, serialization

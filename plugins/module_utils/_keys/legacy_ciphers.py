@@ -9,7 +9,7 @@ import contextlib
 import warnings
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
+from .._errors import record_missing_library
 
 try:
     from cryptography.hazmat.primitives.ciphers import algorithms

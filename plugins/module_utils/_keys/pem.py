@@ -17,8 +17,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Union
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from .._errors import FormatError
+from . import der
 
 #: Labels of RFC 7468, and the older ones that OpenSSL still reads.
 CERTIFICATE = ("CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE")
@@ -64,7 +64,7 @@ class RawBlock:
             return base64.b64decode(b"".join(text.split()), validate=True)
         except (ValueError, binascii.Error) as error:
             # Imported lazily: most files are valid.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem_causes
+            from . import pem_causes
 
             raise FormatError(f"the PEM block is not base64{pem_causes.explain_invalid_base64(self.body)}") from error
 
@@ -152,7 +152,7 @@ def read_contents(data: Text, labels: tuple[str, ...]) -> list[bytes]:
 def explain_missing_block(data: bytes, label: str) -> str:
     """Return a sentence that explains why a text has no PEM block with this label."""
     # Imported lazily: most files are valid.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem_causes
+    from . import pem_causes
 
     return pem_causes.explain_missing_block(data, label)
 

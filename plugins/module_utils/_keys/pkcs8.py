@@ -13,18 +13,10 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
-    CURVES,
-    POST_QUANTUM_TYPES,
-    RFC8410_TYPES,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyUnreadable,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, usage_attribute
+from .. import _fips
+from .._algorithms import CURVES, POST_QUANTUM_TYPES, RFC8410_TYPES
+from .._errors import FormatError, KeyUnreadable, record_missing_library
+from . import der, identity, usage_attribute
 
 try:
     from cryptography.hazmat.primitives import serialization
@@ -168,7 +160,7 @@ def _extract_public_key_by_algorithm(info: PrivateKeyInfo) -> bytes:
         return _derive_rfc8410_public_key(info)
     if info.algorithm_oid in POST_QUANTUM_TYPES:
         # Imported lazily: most keys are of other types.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
+        from . import post_quantum
 
         return post_quantum.derive_public_key(POST_QUANTUM_TYPES[info.algorithm_oid], info.key)
     if info.algorithm_oid == identity.ML_KEM_512:
@@ -185,7 +177,7 @@ def convert_to_seed_form(info: PrivateKeyInfo) -> PrivateKeyInfo:
     if info.algorithm_oid not in POST_QUANTUM_TYPES:
         return info
     # Imported lazily: most keys are of other types.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
+    from . import post_quantum
 
     return replace(info, key=post_quantum.convert_to_seed_form(POST_QUANTUM_TYPES[info.algorithm_oid], info.key))
 

@@ -28,8 +28,8 @@ import os
 import re
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
+from .. import _fips
+from .._algorithms import (
     BY_NAME,
     ECDH,
     KEM,
@@ -40,14 +40,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms impor
     format_algorithms_for_usage,
     get_usages,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    PossessionNotProven,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge, ChallengeMaterial
+from .._errors import FormatError, PossessionNotProven, record_missing_library
+from .._formats import canonical
+from .._protocol.challenge import Challenge, ChallengeMaterial
+from . import identity, post_quantum
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm

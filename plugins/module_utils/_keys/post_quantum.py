@@ -14,13 +14,8 @@ import platform
 import sys
 from functools import lru_cache
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import (
-    BY_NAME,
-    KEM,
-    Algorithm,
-    is_post_quantum,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .._algorithms import BY_NAME, KEM, Algorithm, is_post_quantum
+from .._errors import (
     AlgorithmError,
     AlgorithmUnavailable,
     FormatError,
@@ -28,8 +23,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     KeyUnreadable,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._remedies import offer
+from . import der, identity
 
 try:
     import cryptography

@@ -14,13 +14,9 @@ import contextlib
 from collections.abc import Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    SignatureInvalid,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import dsse, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
+from .._errors import FormatError, SignatureInvalid, record_missing_library
+from .._formats import dsse, x509_loading
+from . import identity
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm

@@ -11,10 +11,10 @@ from __future__ import annotations
 import os
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyReference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import FILE, KeyLocation
+from .._errors import KeyReferenceError
+from .._formats import age_locations
+from .._model import KeyReference
+from .._stores.location import FILE, KeyLocation
 
 #: A PKCS#12 file, and optionally the name of one of its keys: a released form of the option ``key``.
 _PKCS12_REFERENCE = re.compile(r"(.+\.(?:p12|pfx))(?:#(.+))?", re.IGNORECASE)

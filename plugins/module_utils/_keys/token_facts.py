@@ -15,12 +15,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from .._errors import KeyUnreadable
+from .._model import KeyFacts
+from .._tokens import objects
+from .._tokens.objects import TokenObject
+from . import identity
+from .usage_attribute import CONFLICT
 
 #: ``KeyFacts.container`` of a key on a token.
 CONTAINER = "token"

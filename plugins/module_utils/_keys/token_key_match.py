@@ -18,17 +18,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    HalvesDiffer,
-    KeyUnreadable,
-    PossessionNotProven,
-    TokenError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, deviations, objects
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from .._errors import FormatError, HalvesDiffer, KeyUnreadable, PossessionNotProven, TokenError
+from .._statements import signing_proof
+from .._tokens import card, deviations, objects
+from .._tokens.objects import TokenObject
+from . import possession
 
 #: The number of hex digits in the default object ID of a key generated here.
 _DEFAULT_ID_DIGITS = 40

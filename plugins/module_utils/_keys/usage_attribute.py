@@ -16,9 +16,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from .._algorithms import NONSIGNING
+from .._errors import FormatError
+from . import der
 
 #: The result of ``read`` for an attribute that binds the key to no single usage.
 CONFLICT = "conflict"

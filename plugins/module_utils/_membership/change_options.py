@@ -5,17 +5,13 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    RecoveryGroupError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import build_new_group
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_repair import ChangeOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_agent, parse_groups
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+from .._errors import FormatError, OptionError, RecoveryGroupError
+from .._protocol.common import AgentOption, GroupOption
+from .._protocol.share_repair import ChangeOptions
+from .._sealing.groups import parse_agent, parse_groups
+from .._sealing.sealed_keys import RecoveryGroup
+from .._statements.successors import NewGroup, Successor
+from .successions import build_new_group
 
 
 def parse_change(params: ChangeOptions) -> tuple[Successor | NewGroup, dict[str, bytes]]:
@@ -93,7 +89,7 @@ def _read_kem_certificate(certificate: str | None, option: str) -> bytes:
     if not certificate:
         return b""
     # Imported lazily, because many agents have no post-quantum key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys, post_quantum_layer
+    from .._sealing import post_quantum_keys, post_quantum_layer
 
     post_quantum_keys.import_library()
     return post_quantum_layer.read_certificate(certificate, option, None)

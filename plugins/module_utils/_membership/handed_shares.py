@@ -12,30 +12,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    RecordMismatch,
-    RecoveryError,
-    ShareMismatch,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
-    cms_open,
-    cms_seal,
-    layer_requirement,
-    share_text,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
+from .._errors import FormatError, KeyopsError, RecordMismatch, RecoveryError, ShareMismatch
+from .._formats.record import Record, RecordedAgent, RecordedGroup
+from .._keys.identity import key_id_of_certificate
+from .._recovery import release
+from .._recovery.revisions import check_share
+from .._sealing import cms_open, cms_seal, layer_requirement, share_text
+from .._sealing.sealed_keys import Share
+from .._statements.handover_statement import HandedShare
+from .._statements.successors import Successor
 
 
 def reencrypt_for_successor(
@@ -80,7 +65,7 @@ def encrypt_share(
     if not kem_certificate:
         return handed
     # Imported lazily, because many agents have no post-quantum key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
+    from .._sealing import post_quantum_layer
 
     layered = post_quantum_layer.add_layer(message, post_quantum_layer.read_recipient(kem_certificate))
     return replace(handed, message=layered, message_digest=handed.digest)
@@ -114,7 +99,7 @@ def _address_to_successor(share: Share, keys: release.AgentKeys, successor: Succ
     if not share.wrapped:
         return replace(share, agent_id=successor.agent_id)
     # Imported lazily, because only keys from tokens need it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
+    from .._sealing import wrapped_key_open
 
     session_key = wrapped_key_open.decrypt_session_key(share, keys.wrapping_key)
     return wrapped_key_open.rewrap_for_agent(share, session_key, successor.agent_id, successor.wrapping_certificate)
@@ -149,7 +134,7 @@ def verify_share(
     check_share(share, revision, group, expected_agent)
     if share.wrapped:
         # Imported lazily, because only keys from tokens need it.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
+        from .._sealing import wrapped_key_open
 
         wrapped_key_open.decrypt_session_key(share, keys.wrapping_key)
 

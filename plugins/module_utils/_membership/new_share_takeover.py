@@ -20,42 +20,24 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import process_pool
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    QuorumNotReached,
-    RecoveryError,
-    ShareMismatch,
-    SignatureInvalid,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
-    handed_shares,
-    new_shares,
-    released_shares,
-    successions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.outgoing_shares import OutgoingShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import ReleasedShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_takeover import (
-    Row,
-    TakeOverGroupReply,
-    TakeOverGroupRequest,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement, share_text
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import takeover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
-    HandedShare,
-    Handover,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import TakenShare
+from .._data import process_pool
+from .._errors import FormatError, QuorumNotReached, RecoveryError, ShareMismatch, SignatureInvalid
+from .._formats import canonical
+from .._formats.record import Record, RecordedGroup
+from .._host_task import FlowResult
+from .._keys.identity import key_id_of_certificate
+from .._protocol.share_takeover import Row, TakeOverGroupReply, TakeOverGroupRequest
+from .._recovery import release
+from .._recovery.revisions import check_share
+from .._sealing import layer_requirement, share_text
+from .._sealing.sealed_keys import Share
+from .._statements import takeover_statement
+from .._statements.handover_statement import HandedShare, Handover
+from .._statements.successors import NewGroup, Successor
+from .._statements.takeover_statement import TakenShare
+from . import handed_shares, new_shares, released_shares, successions
+from .outgoing_shares import OutgoingShares
+from .released_shares import ReleasedShares
 
 #: Archive record revisions, by key ID and revision number.
 RevisionsByKey = Mapping[str, Mapping[int, Record]]
@@ -120,7 +102,7 @@ class _NewShareVerifier:
         check_share(share, revision, proposed, own_entry)
         if share.wrapped:
             # Imported lazily, because only keys from tokens need it.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
+            from .._sealing import wrapped_key_open
 
             wrapped_key_open.decrypt_session_key(share, self.keys.wrapping_key)
 
@@ -232,7 +214,7 @@ def _parse_request(
         raise FormatError("the handover names no new group")
     if new_group.prover_layer:
         # Imported lazily, because many agents have no post-quantum key.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+        from .._sealing import post_quantum_keys
 
         post_quantum_keys.import_library()
 

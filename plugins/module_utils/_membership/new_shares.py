@@ -20,21 +20,13 @@ import contextlib
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    QuorumNotReached,
-    RecoveryError,
-    ShareMismatch,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text, shares_combine, shares_split
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
+from .._errors import QuorumNotReached, RecoveryError, ShareMismatch
+from .._formats.record import Record, RecordedAgent, RecordedGroup
+from .._recovery import release
+from .._recovery.revisions import check_share
+from .._sealing import share_text, shares_combine, shares_split
+from .._sealing.sealed_keys import Share
+from .._statements.successors import NewGroup
 
 
 def reshare(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, keys: release.AgentKeys) -> list[Share]:
@@ -61,7 +53,7 @@ def reshare(old_shares: Mapping[str, Share], own: Share, new_group: NewGroup, ke
         return shares
 
     # Imported lazily, because only keys from tokens need it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
+    from .._sealing import wrapped_key_open
 
     session_key = wrapped_key_open.decrypt_session_key(own, keys.wrapping_key)
     rewrapped = []

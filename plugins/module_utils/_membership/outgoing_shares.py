@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import OutgoingStatements
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import handover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+from .._formats import canonical
+from .._protocol.share_transfer import OutgoingStatements
+from .._statements import handover_statement
+from .._statements.handover_statement import HandedShare
+from .._statements.successors import NewGroup, Successor
 
 
 class OutgoingShares:

@@ -13,22 +13,15 @@ import contextlib
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    QuorumNotReached,
-    RecoveryError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import handed_shares, successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
-    HandedShare,
-    Handover,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+from .._errors import FormatError, QuorumNotReached, RecoveryError
+from .._formats import canonical
+from .._formats.record import Record, RecordedGroup
+from .._recovery import release
+from .._recovery.revisions import check_share
+from .._sealing.sealed_keys import Share
+from .._statements.handover_statement import HandedShare, Handover
+from .._statements.successors import NewGroup, Successor
+from . import handed_shares, successions
 
 
 class ReleasedShare(NamedTuple):

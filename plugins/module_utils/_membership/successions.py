@@ -21,22 +21,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, RecoveryError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import takeover_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import (
-    NewGroup,
-    Successor,
-    compute_group_id,
-)
+from .._errors import FormatError, RecoveryError
+from .._formats.record import Record, RecordedAgent, RecordedGroup
+from .._sealing.sealed_keys import RecoveryGroup
+from .._sealing.share_text import hash_values
+from .._statements import takeover_statement
+from .._statements.handover_statement import Handover
+from .._statements.quorum import Poll, count_votes
+from .._statements.successors import NewGroup, Successor, compute_group_id
 
 #: Identifies a series of statements: the ID of a successor or new group, and the ID of the agent who signed them.
 StatementKey = tuple[str, str]

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import Layout, list_names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import CERTIFICATES
+from .._errors import FileError, FormatError
+from .._formats import canonical
+from .._fs import safe_files
+from .._fs.safe_files import NewFile
+from .._keys import pem
+from .._protocol._people_keys import CERTIFICATES
+from .layout import Layout, list_names
 
 
 def read_fingerprints(layout: Layout) -> dict[str, str]:

@@ -11,13 +11,13 @@ from __future__ import annotations
 import os
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import Layout, list_names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import CERTIFICATES
+from .. import _receipts
+from .._errors import FileError, FormatError
+from .._fs import safe_files
+from .._keys import pem
+from .._keys.identity import key_id_of_certificate
+from .._protocol._people_keys import CERTIFICATES
+from .layout import Layout, list_names
 
 _NAME = re.compile(r"[^_]+_([0-9a-f]{64})\.pem")
 

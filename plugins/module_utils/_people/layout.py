@@ -13,14 +13,9 @@ import re
 import stat
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FileMissing,
-    OptionError,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import CERTIFICATES, FILES, PAGES
+from .._errors import FileError, FileMissing, OptionError, StateError
+from .._fs import safe_directories, safe_files
+from .._protocol._people_keys import CERTIFICATES, FILES, PAGES
 
 _TOKEN = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}")
 _SUFFIXES = {FILES: (".p12",), PAGES: (".txt", ".txt.p7m"), CERTIFICATES: (".pem",)}

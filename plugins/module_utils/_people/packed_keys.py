@@ -15,9 +15,9 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .. import _algorithms
+from .._delivery import key_certificates
+from .._errors import (
     AlgorithmError,
     ForeignCertificateRefused,
     KeyNotFound,
@@ -26,24 +26,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UsageConflictRefused,
     WrongKeyRecovered,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import load_validated
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import root_paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import RESEND
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import (
-    Package,
-    PackedKey,
-    name_use,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    eligibility,
-    evidence_gathering,
-    signing_evidence,
-    usages,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+from .._export import export_certificates
+from .._key_access.key_files import load_validated
+from .._keys import certificate_parts, pem
+from .._model import PrivateKey
+from .._protocol._people_keys import Package, PackedKey, name_use
+from .._usage import eligibility, evidence_gathering, signing_evidence, usages
+from .._usage.key_evidence import CertificateFacts, Evidence
+from . import root_paths
+from .work_directories import RESEND
 
 
 @dataclass(frozen=True)

@@ -11,32 +11,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
-    key_certificates,
-    passwords,
-    pkcs12_mac,
-    pkcs12_summary,
-    pkcs12_write,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery.export_profiles import PROFILES, Profile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FormatError,
-    OptionError,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import packed_keys, pages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.packed_keys import CheckedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import (
-    RESEND,
-    Record,
-    WorkDirectory,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Package
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_seal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from .._delivery import key_certificates, passwords, pkcs12_mac, pkcs12_summary, pkcs12_write
+from .._delivery.export_profiles import PROFILES, Profile
+from .._discovery import describe
+from .._errors import FileError, FormatError, OptionError, StateError
+from .._formats import canonical
+from .._protocol._people_keys import Package
+from .._sealing import cms_seal
+from .._usage import usages
+from . import packed_keys, pages
+from .packed_keys import CheckedKey
+from .work_directories import RESEND, Record, WorkDirectory
 
 #: The provider that Windows chooses by default for an RSA key cannot sign with SHA-256.
 _WINDOWS_PROVIDER = "Microsoft Software Key Storage Provider"

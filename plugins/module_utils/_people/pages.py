@@ -13,12 +13,12 @@ import hashlib
 import textwrap
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import page_steps
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.packed_keys import CheckedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import PageText
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from .._delivery import key_certificates
+from .._discovery import describe
+from .._protocol._people_keys import PageText
+from .._usage import usages
+from . import page_steps
+from .packed_keys import CheckedKey
 
 
 def render(text: PageText, keys: Sequence[CheckedKey], password: str) -> bytes:

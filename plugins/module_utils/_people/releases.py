@@ -15,25 +15,14 @@ import contextlib
 import os
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import held_requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks, safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import delivery_receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import (
-    Layout,
-    check_delivered_path,
-    choose_mode,
-    exists_in,
-    list_names,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import (
-    RESEND,
-    Record,
-    WorkDirectory,
-    add_number,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import FILES, PAGES, Release
+from .._certification import held_requests
+from .._errors import FileError, StateError
+from .._fs import file_locks, safe_directories, safe_files
+from .._fs.safe_files import NewFile
+from .._protocol._people_keys import FILES, PAGES, Release
+from . import delivery_receipts
+from .layout import Layout, check_delivered_path, choose_mode, exists_in, list_names
+from .work_directories import RESEND, Record, WorkDirectory, add_number
 
 
 def release(layout: Layout, request: Release) -> bool:

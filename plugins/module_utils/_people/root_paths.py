@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
+from .._ca import trusted_cas
+from .._delivery import key_certificates
+from .._discovery import describe
+from .._errors import FormatError
+from .._formats import x509_loading
 
 
 def find(certificate: bytes, authentic: Sequence[bytes], others: Sequence[bytes]) -> list[bytes]:

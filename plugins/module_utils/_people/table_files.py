@@ -7,15 +7,11 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import Layout, choose_mode
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import (
-    CSV_TABLE,
-    FILES,
-    JSON_TABLE,
-)
+from .._errors import FileError, StateError
+from .._formats import canonical
+from .._fs import safe_directories, safe_files
+from .._protocol._people_keys import CSV_TABLE, FILES, JSON_TABLE
+from .layout import Layout, choose_mode
 
 _NAMES = (CSV_TABLE, JSON_TABLE)
 _MAX_BYTES = 128 * 1024 * 1024

@@ -15,19 +15,14 @@ import shutil
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FormatError,
-    KeyUnreadable,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import list_names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Work
+from .._errors import FileError, FormatError, KeyUnreadable, StateError
+from .._formats import canonical
+from .._fs import safe_directories, safe_files
+from .._fs.safe_files import NewFile
+from .._key_access.key_files import read_facts
+from .._keys import pem
+from .._protocol._people_keys import Work
+from .layout import list_names
 
 _FORMAT = "keyops-people-package/2"
 _FIELDS = {"request": str, "digests": list, "page_digest": str, "files": list, "page": str, "is_released": bool}

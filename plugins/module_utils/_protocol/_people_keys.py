@@ -11,13 +11,8 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    PolicyOptions,
-    RecoveryGroupOptions,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import ErrorRow, PolicyOptions, RecoveryGroupOptions, StateDirOptions
+from .step import Step
 
 #: The subdirectories of the option ``directory``.
 FILES = "files"

@@ -7,12 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict, final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import (
-    AgentKeyOptions,
-    RecordsAndShares,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .agent_keys import AgentKeyOptions, RecordsAndShares
+from .challenge import Challenge
+from .step import Step
 
 
 class SampleOptions(TypedDict):

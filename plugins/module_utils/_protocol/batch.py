@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
+from .common import Diff
+from .disk_keys import Volume
 
 
 class BatchStep(TypedDict):

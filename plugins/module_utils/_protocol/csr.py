@@ -8,13 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ExistingKeyItem,
-    PolicyOptions,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import ExistingKeyItem, PolicyOptions, StateDirOptions
+from .csr_content import ContentOptions
+from .step import Step
 
 
 class KeyAccess(ExistingKeyItem):

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest, UsedKeyRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ExistingKeyItem, StateDirOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .approvals import KeysRequest, UsedKeyRow
+from .common import ExistingKeyItem, StateDirOptions
+from .step import Step
 
 
 class KeyItem(ExistingKeyItem):

@@ -7,13 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import UsedKeyRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import (
-    FailureRow,
-    MissingKeyRow,
-    SourceRow,
-)
+from .approvals import UsedKeyRow
+from .common import StateDirOptions
+from .data_recovery import FailureRow, MissingKeyRow, SourceRow
 
 
 class FolderItem(TypedDict):

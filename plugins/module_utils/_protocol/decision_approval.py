@@ -7,12 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import (
-    PostQuantumKeyOptions,
-    SharesRequest,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_proof import Row as ShareRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .agent_keys import PostQuantumKeyOptions, SharesRequest
+from .agent_proof import Row as ShareRow
+from .step import Step
 
 
 class Options(PostQuantumKeyOptions):

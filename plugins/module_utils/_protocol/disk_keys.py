@@ -7,15 +7,10 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    PolicyOptions,
-    RecoveryGroupOptions,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import RelayedReceipt, SealReply
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .challenge import Challenge
+from .common import ErrorRow, PolicyOptions, RecoveryGroupOptions, StateDirOptions
+from .key_archive import RelayedReceipt, SealReply
+from .step import Step
 
 VolumeState = Literal["luks2", "luks1", "not_luks", "absent", "unreadable"]
 

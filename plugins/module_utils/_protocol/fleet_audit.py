@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import DeliveredRow, Status
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, PolicyOptions
+from .archive_status import DeliveredRow, Status
+from .common import LogHead, PolicyOptions
 
 
 class AcceptedItem(TypedDict):

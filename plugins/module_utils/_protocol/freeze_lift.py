@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .approvals import KeyLocation
+from .common import LogHead
+from .step import Step
 
 
 class Options(TypedDict):

@@ -7,10 +7,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    PolicyOptions,
-    RecoveryGroupOptions,
-)
+from .common import PolicyOptions, RecoveryGroupOptions
 
 
 class CompletionOptions(TypedDict):

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import StateDirOptions
+from .incidents import IncidentOptions
+from .step import Step
 
 
 class Options(IncidentOptions, StateDirOptions):

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import StateDirOptions
+from .step import Step
 
 
 class KeyItem(TypedDict):

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import StateDirOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_info import TokenFactsRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import StateDirOptions
+from .hsm_info import TokenFactsRow
+from .step import Step
 
 
 class Pins(TypedDict):

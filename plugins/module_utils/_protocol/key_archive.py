@@ -7,15 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    ExistingKeyItem,
-    PolicyOptions,
-    RecoveryGroupOptions,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .challenge import Challenge
+from .common import ErrorRow, ExistingKeyItem, PolicyOptions, RecoveryGroupOptions, StateDirOptions
+from .step import Step
 
 
 class KeyItem(ExistingKeyItem):

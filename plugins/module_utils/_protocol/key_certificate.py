@@ -7,14 +7,10 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    PolicyOptions,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import SignerRequestOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .challenge import Challenge
+from .common import ErrorRow, PolicyOptions, StateDirOptions
+from .csr_content import SignerRequestOptions
+from .step import Step
 
 #: The suffix that the user's own tasks add to a certificate's path when they store their issuer's reply.
 ISSUED_SUFFIX = ".issued"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
+from .incidents import IncidentOptions
 
 
 class _InternalOptions(TypedDict, total=False):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
+from .common import LogHead
 
 
 class ExpectedHeadOptions(TypedDict):

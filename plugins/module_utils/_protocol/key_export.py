@@ -7,13 +7,8 @@ from __future__ import annotations
 
 from typing import Optional, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    ExistingKeyItem,
-    PolicyOptions,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import ErrorRow, ExistingKeyItem, PolicyOptions, StateDirOptions
+from .step import Step
 
 
 class KeyItem(ExistingKeyItem):

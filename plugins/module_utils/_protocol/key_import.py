@@ -7,14 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict, Union, final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    PolicyOptions,
-    RecoveryGroupOptions,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from . import key_archive
+from .common import ErrorRow, PolicyOptions, RecoveryGroupOptions, StateDirOptions
+from .step import Step
 
 
 class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):

@@ -7,17 +7,10 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    ExistingKeyItem,
-    LogHead,
-    PolicyOptions,
-    Presealing,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .approvals import KeysRequest
+from .common import ErrorRow, ExistingKeyItem, LogHead, PolicyOptions, Presealing, StateDirOptions
+from .key_storage import KeyFileFacts
+from .step import Step
 
 
 class KeyItem(ExistingKeyItem):

@@ -7,14 +7,10 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ExistingKeyItem,
-    PolicyOptions,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import ChainLink
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.removal import EvidenceMessage
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import ExistingKeyItem, PolicyOptions, StateDirOptions
+from .descriptions import ChainLink
+from .removal import EvidenceMessage
+from .step import Step
 
 
 class AcmeServerOption(TypedDict):

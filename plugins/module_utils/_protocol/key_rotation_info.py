@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import RotationOptions
+from .key_rotation import RotationOptions
 
 
 class CriteriaOptions(TypedDict):

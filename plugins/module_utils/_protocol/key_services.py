@@ -7,12 +7,8 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    ExistingKeyItem,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import ErrorRow, ExistingKeyItem, StateDirOptions
+from .step import Step
 
 
 class CrlCaOption(TypedDict):

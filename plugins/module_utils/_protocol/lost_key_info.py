@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ExistingKeyItem, StateDirOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import SubjectAndExpiry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import ExistingKeyItem, StateDirOptions
+from .descriptions import SubjectAndExpiry
+from .step import Step
 
 
 class KeyItem(ExistingKeyItem):

@@ -7,16 +7,11 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement, key_export
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ExistingKeyItem,
-    PolicyOptions,
-    Presealing,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.removal import CheckedKey, EvidenceMessage
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from . import host_retirement, key_export
+from .common import ExistingKeyItem, PolicyOptions, Presealing, StateDirOptions
+from .csr_content import RequestOptions
+from .removal import CheckedKey, EvidenceMessage
+from .step import Step
 
 
 class KeyItem(ExistingKeyItem):

@@ -7,21 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    ExistingKeyItem,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import (
-    CertificateDescription,
-    ChainLink,
-    RequestDescription,
-    UsageDescription,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import ErrorRow, ExistingKeyItem, StateDirOptions
+from .descriptions import CertificateDescription, ChainLink, RequestDescription, UsageDescription
+from .step import Step
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
+    from .disk_keys import Volume
 
 #: Values of ``container``. AGE_EMBEDDED is an age identity in a comment, or in a file that is not an identity file.
 AGE = "age"

@@ -8,21 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
-    csr,
-    key_archive,
-    key_certificate,
-    key_services,
-    private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import BatchReply, BatchRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    PolicyOptions,
-    StateDirOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from . import csr, key_archive, key_certificate, key_services, private_key
+from .batch import BatchReply, BatchRequest
+from .common import ErrorRow, PolicyOptions, StateDirOptions
+from .disk_keys import DiskOptions
+from .step import Step
 
 
 class Options(DiskOptions, key_archive.ArchiveSettings, StateDirOptions, PolicyOptions):

@@ -7,11 +7,8 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    PolicyOptions,
-    RecoveryGroupOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import ExpectedHeadOptions
+from .common import PolicyOptions, RecoveryGroupOptions
+from .key_destruction import ExpectedHeadOptions
 
 
 class Options(RecoveryGroupOptions, PolicyOptions, ExpectedHeadOptions):

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation, KeysRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .agent_keys import AgentKeyOptions
+from .approvals import KeyLocation, KeysRequest
+from .common import LogHead
+from .step import Step
 
 
 class Options(AgentKeyOptions):

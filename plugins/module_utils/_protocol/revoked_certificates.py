@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions, RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import Notes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .issuer_types import CaOptions, RevocationRow
+from .revocation_notes import Notes
+from .step import Step
 
 
 class Options(CaOptions):

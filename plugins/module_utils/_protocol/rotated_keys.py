@@ -7,15 +7,12 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import (
-    BatchReply,
-    BatchRequest,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions, StateDirOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import WriteRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import CriteriaOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .batch import BatchReply, BatchRequest
+from .common import PolicyOptions, StateDirOptions
+from .disk_keys import DiskOptions
+from .key_certificate import WriteRow
+from .key_rotation_info import CriteriaOptions
+from .step import Step
 
 
 class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):

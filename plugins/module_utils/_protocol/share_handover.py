@@ -7,13 +7,10 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import (
-    AgentKeyOptions,
-    SharesRequest,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import IdentifyReply
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .agent_keys import AgentKeyOptions, SharesRequest
+from .common import AgentOption
+from .share_transfer import IdentifyReply
+from .step import Step
 
 
 class SuccessorOptions(TypedDict):

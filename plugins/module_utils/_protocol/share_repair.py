@@ -7,16 +7,10 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import (
-    AgentKeyOptions,
-    RecordsAndShares,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import (
-    IdentifyReply,
-    OutgoingStatements,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .agent_keys import AgentKeyOptions, RecordsAndShares
+from .common import AgentOption, GroupOption
+from .share_transfer import IdentifyReply, OutgoingStatements
+from .step import Step
 
 
 class ChangeOptions(TypedDict):

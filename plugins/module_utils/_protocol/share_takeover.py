@@ -7,12 +7,9 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import (
-    IdentifyReply,
-    OutgoingStatements,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .agent_keys import AgentKeyOptions
+from .share_transfer import IdentifyReply, OutgoingStatements
+from .step import Step
 
 
 class SourceOptions(TypedDict):

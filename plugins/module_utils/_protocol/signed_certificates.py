@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import PolicyOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions, IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import Notes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
+from .common import PolicyOptions
+from .issuer_types import CaOptions, IssuedRow
+from .key_storage import KeyFileFacts
+from .revocation_notes import Notes
+from .step import Step
 
 
 class UrlOptions(TypedDict):

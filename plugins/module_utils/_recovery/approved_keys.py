@@ -14,8 +14,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .._disks import locations
+from .._errors import (
     AlgorithmUnavailable,
     ApprovalMismatch,
     FileNotAllowed,
@@ -27,21 +27,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryError,
     WrongKeyRecovered,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import COLLECT_REPLIES, offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, open_key, share_text
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Tally, count_votes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from .._formats import canonical
+from .._formats.record import Record, RecordedAgent, RecordedGroup
+from .._keys import file as key_file
+from .._model import PrivateKey
+from .._remedies import COLLECT_REPLIES, offer
+from .._sealing import cms_open, open_key, share_text
+from .._sealing.sealed_keys import Share
+from .._statements import approval_statement as approvals
+from .._statements.quorum import Tally, count_votes
+from .._statements.request_statement import RecoveryRequest
+from .revisions import check_share
 
 
 @dataclass(frozen=True)
@@ -298,7 +294,7 @@ def _load_and_validate(content: bytes, record: Record) -> PrivateKey:
     """Return a decrypted key, after proving that its key ID follows from its secret."""
     if locations.is_disk(record.place):
         # Imported here, because most keys are not disk keys.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key
+        from .._disks import disk_key
 
         carrier = disk_key.load(content)
         if carrier:
@@ -317,7 +313,7 @@ def _unwrap_for_file(
     used. ``wrapping`` names the mechanism, and ``blob`` is the wrapped key.
     """
     # Imported here, because hosts whose keys are from files do not need it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
+    from .._sealing import wrapped_key_open
 
     failures: list[str] = []
     for agent, encrypted_key in session_keys:

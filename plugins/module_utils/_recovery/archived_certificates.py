@@ -14,10 +14,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, pem
+from .._errors import FormatError
+from .._formats import canonical
+from .._formats.record import Record
+from .._keys import certificate_parts, identity, pem
 
 _UTC_TIME = 0x17
 _GENERALIZED_TIME = 0x18
@@ -50,7 +50,7 @@ def parse_certificate_file(content: bytes, key_id: str, path: str) -> tuple[byte
         FormatError: The file contains anything else, so it must not be overwritten.
     """
     # Imported here, because it is needed only if the file already exists.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
+    from .._usage import certificate_reading
 
     parsed = certificate_reading.parse(content, path)
     has_private_key = b"PRIVATE KEY-----" in content

@@ -14,16 +14,11 @@ import os
 from dataclasses import dataclass, field
 from typing import TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    StateError,
-    UnknownVersion,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from .._errors import FormatError, KeyopsError, StateError, UnknownVersion
+from .._formats import canonical, times
+from .._fs import safe_directories, safe_files
+from .._statements import request_statement as requests
+from .._statements.request_statement import RecoveryRequest
 
 _VERSION = "keyops-open-request/1"
 _SECOND_VERSION = "keyops-open-request/2"

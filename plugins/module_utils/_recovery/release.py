@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .._errors import (
     AgentUnknown,
     FileNotAllowed,
     FormatError,
@@ -26,21 +26,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryError,
     RequesterApproves,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
-    key_id_of_certificate,
-    key_id_of_private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import check_share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, cms_seal, share_text
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import ReleasedShare
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from .._formats import canonical
+from .._formats.record import Record, RecordedAgent, RecordedGroup
+from .._keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._sealing import cms_open, cms_seal, share_text
+from .._sealing.sealed_keys import Share
+from .._statements.approval_statement import ReleasedShare
+from .._statements.request_statement import RecoveryRequest
+from .revisions import check_share
 
 
 @dataclass(frozen=True)
@@ -208,7 +201,7 @@ def remove_post_quantum_layer(message: bytes, digest: str, keys: AgentKeys) -> b
         digest: The digest that the share must have inside the layer.
     """
     # Imported here, because many archives have no such layer.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
+    from .._sealing import post_quantum_layer_open
 
     if not post_quantum_layer_open.has_layer(message):
         return message  # a foreign object; the caller's attempt to decrypt it reports what is wrong
@@ -232,7 +225,7 @@ def _reencrypt_session_key(share: Share, keys: AgentKeys, request: RecoveryReque
         WrappedKeyNotProven: The share does not prove that its creator knew the session key.
     """
     # Imported here, because it is not needed for keys from files.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
+    from .._sealing import wrapped_key_open
 
     if request.is_for_import(share.key_id) and not keys.allow_file:
         raise FileNotAllowed(
@@ -261,7 +254,7 @@ def add_post_quantum_layers(shares: Iterable[ReleasedShare], request: RecoveryRe
     if not request.post_quantum_key:
         return list(shares)
     # Imported here, because many recovery requests have no such key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
+    from .._sealing import post_quantum_layer
 
     recipient = post_quantum_layer.read_recipient(request.post_quantum_key)
     layered_shares = []

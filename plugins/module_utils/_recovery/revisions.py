@@ -18,18 +18,14 @@ import re
 from collections.abc import Iterator
 from functools import lru_cache
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ShareMismatch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, public_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import would_reach_quorum
+from .. import _algorithms
+from .._errors import FormatError, ShareMismatch
+from .._formats import record
+from .._formats.record import Record, RecordedAgent, RecordedGroup
+from .._keys import certificate_parts, identity, public_keys
+from .._sealing.sealed_keys import Share
+from .._sealing.share_text import hash_values
+from .._statements.quorum import would_reach_quorum
 
 _AGENT_CURVES = tuple(curve.name for curve in _algorithms.CURVES.values() if curve.for_agents)
 _AGENT_SIGNING_ALGORITHMS = tuple(

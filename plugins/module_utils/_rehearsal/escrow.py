@@ -13,22 +13,18 @@ import datetime
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import approvals, key_archive
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.pending_requests import PendingRecovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from .._errors import record_missing_library
+from .._formats import canonical, record, times
+from .._formats.record import Record, RecordedAgent, RecordedGroup
+from .._model import KeyFacts
+from .._protocol import approvals, key_archive
+from .._protocol.common import AgentOption, GroupOption
+from .._recovery import release
+from .._recovery.pending_requests import PendingRecovery
+from .._sealing.groups import parse_groups
+from .._statements.approval_statement import Approval
+from .._statements.codec import Head
+from .._statements.request_statement import RecoveryRequest
 
 try:
     from cryptography import x509

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import contextlib
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations
+from .._key_access.open_tokens import OpenToken
+from .._tokens import deviations
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import SlotFlag

@@ -15,20 +15,14 @@ import re
 from collections.abc import Callable
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    KeyopsError,
-    MissingLibrary,
-    UnsafeTokenRefused,
-    WrongPin,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_info import NeededOptions, RehearsalRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal import fixed_slots
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal.escrow import Escrow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal.trial import Trial
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal.workspace import LABEL_PREFIX, Workspace
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe
+from .._algorithms import NONSIGNING
+from .._errors import FileError, KeyopsError, MissingLibrary, UnsafeTokenRefused, WrongPin
+from .._protocol.hsm_info import NeededOptions, RehearsalRow
+from .._tokens import probe
+from . import fixed_slots
+from .escrow import Escrow
+from .trial import Trial
+from .workspace import LABEL_PREFIX, Workspace
 
 #: The usage and the algorithm of each test key. A token does not distinguish the three signing usages.
 _KEYS = (

@@ -14,28 +14,28 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import SealingJob
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RotationRefused, TokenMisbehaved
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_plan
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import KeyToInstall
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, Presealing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_info import NeededOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal.escrow import NAME, Archive, Escrow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal.workspace import Workspace
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import key_inspection, key_switch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import Rotation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import sealing, signing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation import TokenStorage
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.installation import TokenTargets
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.request_key import TargetToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.rotation import TokenRotation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import token_errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, unsigned_csr
+from .. import _options
+from .._algorithms import NONSIGNING
+from .._archiving.store import SealingJob
+from .._errors import RotationRefused, TokenMisbehaved
+from .._generation import key_plan
+from .._key_recovery.store import KeyToInstall
+from .._keys import possession
+from .._protocol.common import ArgumentSpec, Presealing
+from .._protocol.hsm_info import NeededOptions
+from .._rotation import key_inspection, key_switch
+from .._rotation.store import Rotation
+from .._stores.batches import StoreContext
+from .._stores.location import TOKEN
+from .._stores.tokens import sealing, signing
+from .._stores.tokens.generation import TokenStorage
+from .._stores.tokens.installation import TokenTargets
+from .._stores.tokens.request_key import TargetToken
+from .._stores.tokens.rotation import TokenRotation
+from .._tokens.library import token_errors
+from .._usage import csr_profiles, unsigned_csr
+from .escrow import NAME, Archive, Escrow
+from .workspace import Workspace
 
 _SUBJECT = f"CN={NAME}"
 _KEY_LOST = "the token does not show the key in a new session"

@@ -19,28 +19,18 @@ import shutil
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.leftover_notes import build_token_prefix
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    OpenToken,
-    OpenTokens,
-    RequestedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RehearsalKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import destruction, switch_notes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
-    deviations,
-    key_pairs,
-    leftovers,
-    objects,
-    uri,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts, token_errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from .._errors import KeyopsError, TokenError
+from .._fs import safe_directories, safe_files
+from .._key_access import key_removal
+from .._key_access.leftover_notes import build_token_prefix
+from .._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey
+from .._key_access.removal_evidence import RehearsalKey
+from .._stores.tokens import destruction, switch_notes
+from .._tokens import deviations, key_pairs, leftovers, objects, uri
+from .._tokens import library as libraries
+from .._tokens.key_pairs import Pair
+from .._tokens.library import TokenFacts, token_errors
+from .._tokens.objects import TokenObject
 
 LABEL_PREFIX = "keyops-test-"
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import ISSUED_SUFFIX, KeyItem
+from .._protocol.key_certificate import ISSUED_SUFFIX, KeyItem
 
 
 def build_path(item: KeyItem) -> str:
@@ -20,7 +20,7 @@ def build_path(item: KeyItem) -> str:
     if not rotation_dir or os.path.dirname(os.path.normpath(certificate)) == os.path.normpath(rotation_dir):
         return certificate + ISSUED_SUFFIX
     # Not at the top: most keys have no rotation_dir.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+    from . import rotation_files
 
     paths = rotation_files.KeyPaths(key=item["key"] or "", certificate=certificate, rotation_dir=rotation_dir)
     return rotation_files.build_base_path(paths, "certificate") + ISSUED_SUFFIX

@@ -8,18 +8,12 @@ from __future__ import annotations
 import os
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
-    predecessors,
-    replaced_keys,
-    rotation_certificates,
-    rotation_files,
-    switch_obstacles,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, normalize
+from .. import _receipts
+from .._formats import times
+from .._protocol.key_rotation import InspectionRow, KeyItem
+from .._stores.location import KeyLocation, normalize
+from . import predecessors, replaced_keys, rotation_certificates, rotation_files, switch_obstacles
+from .store import RotatingStore, Rotation
 
 
 def inspect(store: RotatingStore, item: KeyItem, state_dir: str) -> Rotation:

@@ -22,30 +22,17 @@ from __future__ import annotations
 import os
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FileMissing,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
-    replaced_keys,
-    rotation_files,
-    rotation_lock,
-    switch_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import FileOption, PendingSwitch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RestoreItem, RestoringStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_predecessor_name,
-    build_successor_name,
-    normalize,
-)
+from .. import _receipts
+from .._algorithms import NONSIGNING
+from .._certification import certificate_files
+from .._errors import FileError, FileMissing, StateError
+from .._fs import safe_files
+from .._key_access import key_bundles
+from .._model import KeyFacts
+from .._stores.location import build_predecessor_name, build_successor_name, normalize
+from . import replaced_keys, rotation_files, rotation_lock, switch_files
+from .rotation_files import FileOption, PendingSwitch
+from .store import RestoreItem, RestoringStore
 
 
 @dataclass(frozen=True)

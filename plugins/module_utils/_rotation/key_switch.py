@@ -31,14 +31,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import ProvenSuccessor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import AnnouncedRequest, Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
+from .. import _receipts
+from .._errors import KeyExists, NotArchivedRefused
+from .._fs import safe_files
+from .._key_access import removal_reasons
+from .._key_access.removal_evidence import ProvenSuccessor
+from .._protocol.key_rotation import AnnouncedRequest, Row
+from .._remedies import offer
+from .._stores.location import KeyLocation, build_predecessor_name
+from . import (
     key_inspection,
     predecessors,
     replaced_keys,
@@ -47,12 +48,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import 
     switch_files,
     switch_obstacles,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-    build_predecessor_name,
-)
+from .rotation_files import PendingSwitch
+from .store import RotatingStore, Rotation, StoredKey
 
 
 def check_may_switch(store: RotatingStore, rotation: Rotation, state_dir: str, confirmed: Mapping[str, str]) -> None:

@@ -11,19 +11,15 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import new_directories, own_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
-    HeldKey,
-    NewKeyCheck,
-    Options,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .. import _receipts
+from .._certification import new_directories, own_files
+from .._errors import FileError, KeyExists, KeyopsError
+from .._fs import safe_directories, safe_files
+from .._protocol import csr, private_key
+from .._protocol.common import ErrorRow
+from .._protocol.provisioned_keys import HeldKey, NewKeyCheck, Options
+from .._remedies import offer
+from .._stores.location import KeyLocation
 
 #: Raises an error if the option ``possession`` of a CSR is invalid for the key that is to be generated.
 PossessionCheck = Callable[[csr.KeyItem, csr.PossessionOption, private_key.KeyItem], None]
@@ -138,7 +134,7 @@ def publish(final_paths: Mapping[str, str]) -> None:
     if not final_paths:
         return
     # Not at the top: few runs stage a key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
+    from . import rotation_files
 
     for staged_path, final_path in final_paths.items():
         if not os.path.lexists(staged_path):

@@ -13,19 +13,16 @@ import os
 from collections.abc import Mapping
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_history
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, PredecessorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.replaced_keys import Replacement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-    build_predecessor_name,
-)
+from .. import _receipts
+from .._ca import ca_history
+from .._errors import StateError
+from .._key_access import key_removal
+from .._model import KeyFacts
+from .._protocol.key_rotation import KeyItem, PredecessorRow
+from .._stores.location import KeyLocation, build_predecessor_name
+from . import rotation_files
+from .replaced_keys import Replacement
+from .store import RotatingStore, Rotation, StoredKey
 
 HOW_TO_REMOVE = (
     "To remove it, use private_key with state: absent, which refuses if it is the only copy of a decryption key"

@@ -19,11 +19,11 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, clocks, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import state_files
+from .._errors import FormatError, StateError
+from .._formats import canonical, clocks, times
+from .._formats.canonical import check_digest
+from .._fs import safe_files
+from . import state_files
 
 _FORMAT = "keyops-replaced/1"
 _FIELDS = {"key": str, "replaced": list}

@@ -13,32 +13,20 @@ import os
 import re
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
-    certificate_files,
-    certificate_restore,
-    installed_certificates,
-    uninstalled_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
-    CertificateVerdict,
-    CurrentCertificate,
-    KeyItem,
-    NextCertificate,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_successor_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._ca import ca_replies
+from .._certification import certificate_files, certificate_restore, installed_certificates, uninstalled_certificates
+from .._certification.certificate_files import CertificateFile
+from .._discovery import describe
+from .._errors import FileError, FormatError
+from .._formats import canonical, x509_loading
+from .._fs import safe_files
+from .._key_access import key_bundles
+from .._keys import certificate_parts, pem
+from .._protocol.key_rotation import CertificateVerdict, CurrentCertificate, KeyItem, NextCertificate
+from .._remedies import offer
+from .._stores.location import build_successor_name
+from .._usage.key_evidence import CertificateFacts
+from . import rotation_files, switch_files
 
 _SUBJECT_ALT_NAME = "2.5.29.17"
 #: A PEM block that TLS libraries load: no indentation, no byte order mark, lines of ordinary length.
@@ -303,7 +291,7 @@ def warn_of_dropped_names(item: KeyItem) -> list[str]:
         return []
 
     # Not at the top: most certificates keep their names.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import list_alt_names
+    from .._usage.csr_profiles import list_alt_names
 
     try:
         with x509_loading.translate_errors():

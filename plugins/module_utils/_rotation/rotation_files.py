@@ -26,22 +26,14 @@ from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from typing import Any, Literal, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FormatError,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files, selinux_labels
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import state_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_predecessor_name,
-    build_rotation_base,
-    build_successor_name,
-)
+from .._errors import FileError, FormatError, StateError
+from .._formats import canonical, times
+from .._formats.canonical import check_digest
+from .._fs import safe_directories, safe_files, selinux_labels
+from .._key_access import key_bundles
+from .._remedies import offer
+from .._stores.location import build_predecessor_name, build_rotation_base, build_successor_name
+from . import state_files
 
 _FORMAT = "keyops-rotation/1"
 _FIELDS = {"key": str, "key_id": str, "old_key_id": str}

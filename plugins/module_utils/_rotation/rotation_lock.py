@@ -12,16 +12,13 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-    build_successor_name,
-)
+from .._errors import FileError
+from .._formats import canonical
+from .._fs import file_locks
+from .._keys import reference
+from .._remedies import offer
+from .._stores.location import KeyLocation, build_successor_name
+from . import replaced_keys, rotation_files
 
 #: In seconds. The holder may be generating many large RSA keys.
 _TIMEOUT = 900.0

@@ -7,14 +7,11 @@ from __future__ import annotations
 
 from typing import TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
-    replaced_keys,
-    rotation_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .. import _receipts
+from .._host_task import HostTask
+from .._protocol import key_rotation as protocol
+from .._stores.location import KeyLocation
+from . import replaced_keys, rotation_certificates
 
 
 class _InfoOptions(TypedDict, total=False):

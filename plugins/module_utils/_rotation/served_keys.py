@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, served_notes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._certification import certificate_files
+from .._certification.certificate_files import CertificateFile
+from .._key_access.key_files import read_facts
+from .._keys import reference
+from .._protocol.key_services import KeyItem
+from .._stores.location import KeyLocation
+from . import rotation_files, served_notes
+from .rotation_files import PendingSwitch
 
 
 @dataclass(frozen=True)

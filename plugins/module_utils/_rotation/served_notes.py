@@ -10,10 +10,10 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import state_files
+from .._errors import FormatError, StateError
+from .._formats import canonical
+from .._fs import safe_files
+from . import state_files
 
 _FORMAT = "keyops-served/2"
 _FIRST_FORMAT = "keyops-served/1"

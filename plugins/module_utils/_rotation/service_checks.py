@@ -13,34 +13,16 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
-    certificate_restore,
-    served_certificates,
-    uninstalled_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import (
-    Confirmation,
-    ConfirmationRow,
-    KeyItem,
-    Previous,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
-    key_restore,
-    rotation_files,
-    rotation_lock,
-    served_keys,
-    served_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_keys import ServedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_notes import ServedNote
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RestoringStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-    build_successor_name,
-)
+from .._algorithms import SIGNING
+from .._certification import certificate_restore, served_certificates, uninstalled_certificates
+from .._errors import KeyopsError, StateError
+from .._keys import pem
+from .._protocol.key_services import Confirmation, ConfirmationRow, KeyItem, Previous
+from .._stores.location import KeyLocation, build_successor_name
+from . import key_restore, rotation_files, rotation_lock, served_keys, served_notes
+from .served_keys import ServedKey
+from .served_notes import ServedNote
+from .store import RestoringStore
 
 #: The most keys that are verified at once. A failing check lasts as long as its timeout.
 _MAX_THREADS = 32

@@ -19,19 +19,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
-    certificate_copies,
-    installed_certificates,
-    verify_option,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import served_keys, served_notes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_keys import ServedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_notes import ServedNote
+from .. import _receipts
+from .._certification import certificate_copies, installed_certificates, verify_option
+from .._errors import KeyopsError, OptionError
+from .._host_task import FlowResult, HostTask
+from .._protocol import key_services as protocol
+from .._protocol.common import Diff
+from . import served_keys, served_notes
+from .served_keys import ServedKey
+from .served_notes import ServedNote
 
 _Task = HostTask[protocol.Options]
 

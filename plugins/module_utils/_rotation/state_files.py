@@ -10,11 +10,11 @@ import glob
 import hashlib
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._errors import FileError, FormatError
+from .._formats import canonical
+from .._fs import safe_files
+from .._stores import spellings
+from .._stores.location import KeyLocation
 
 
 def build_path(directory: str, location: str) -> str:

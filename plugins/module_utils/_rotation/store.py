@@ -16,18 +16,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Protocol, runtime_checkable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, can_only_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal, removal_evidence
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Permit
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RemovalEvidence
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import usage_attribute
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem, OldKeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
-    PendingSwitch,
-    RotationPaths,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._algorithms import NONSIGNING, can_only_sign
+from .._key_access import key_removal, removal_evidence
+from .._key_access.key_removal import Permit
+from .._key_access.removal_evidence import RemovalEvidence
+from .._keys import usage_attribute
+from .._model import KeyFacts
+from .._protocol.key_rotation import KeyItem, OldKeyFacts
+from .._stores.location import KeyLocation
+from .rotation_files import PendingSwitch, RotationPaths
 
 
 @dataclass(frozen=True)

@@ -11,22 +11,15 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_history
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
-    FileOption,
-    RotationPaths,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-    build_predecessor_name,
-    build_successor_name,
-)
+from .._ca import ca_history
+from .._certification import certificate_files
+from .._errors import FileError, OptionError
+from .._fs import safe_directories, safe_files
+from .._key_access import key_bundles
+from .._protocol.key_rotation import KeyItem
+from .._stores.location import KeyLocation, build_predecessor_name, build_successor_name
+from . import rotation_files
+from .rotation_files import FileOption, RotationPaths
 
 
 def list_public_file_options(item: RotationPaths) -> list[FileOption]:

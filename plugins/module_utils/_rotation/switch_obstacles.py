@@ -11,19 +11,17 @@ from __future__ import annotations
 import os
 import stat
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import FileOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_predecessor_name,
-)
+from .._certification import certificate_files
+from .._errors import FileError, OptionError
+from .._fs import safe_directories, safe_files
+from .._generation import key_file_warnings
+from .._keys import pem
+from .._protocol.key_rotation import KeyItem
+from .._remedies import offer
+from .._stores.location import build_predecessor_name
+from . import rotation_files, switch_files
+from .rotation_files import FileOption
+from .store import RotatingStore, Rotation, StoredKey
 
 
 def find(store: RotatingStore, rotation: Rotation, current: StoredKey) -> str | None:

@@ -14,9 +14,9 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, trust_entries, trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.trust_entries import Entry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import Gap, TrustRequest
+from .._ca import crl_sets, trust_entries, trusted_cas
+from .._ca.trust_entries import Entry
+from .._protocol.key_services import Gap, TrustRequest
 
 if TYPE_CHECKING:
     from cryptography import x509

@@ -19,36 +19,20 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
-    crl_sets,
-    shared_issuer_names,
-    trust_entries,
-    trusted_cas,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.trust_entries import Entry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_copies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FormatError,
-    KeyopsError,
-    OptionError,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
-    served_keys,
-    served_notes,
-    service_updates,
-    trust_contents,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_keys import ServedKey
+from .._ca import crl_sets, shared_issuer_names, trust_entries, trusted_cas
+from .._ca.trust_entries import Entry
+from .._certification import certificate_copies
+from .._errors import FileError, FormatError, KeyopsError, OptionError, StateError
+from .._formats import canonical, times, x509_loading
+from .._fs import safe_directories, safe_files
+from .._host_task import FlowResult, HostTask
+from .._key_access.key_files import choose_next_protection
+from .._keys import pem
+from .._protocol import key_services as protocol
+from .._protocol.common import Diff, ErrorRow
+from .._remedies import offer
+from . import served_keys, served_notes, service_updates, trust_contents
+from .served_keys import ServedKey
 
 if TYPE_CHECKING:
     from cryptography import x509

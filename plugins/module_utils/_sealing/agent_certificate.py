@@ -14,16 +14,12 @@ import datetime
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, public_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
+from .. import _algorithms
+from .._errors import FormatError, OptionError, record_missing_library
+from .._formats import x509_loading
+from .._keys import pem, public_keys
+from .._remedies import offer
+from . import cms_parts
 
 try:
     from cryptography import x509

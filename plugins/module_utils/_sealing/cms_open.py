@@ -19,13 +19,9 @@ import os
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OpenError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
+from .._errors import FormatError, OpenError, record_missing_library
+from .._keys import der
+from . import cms_parts
 
 try:
     from cryptography.exceptions import InvalidTag

@@ -14,10 +14,10 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, public_keys
+from .. import _algorithms
+from .._errors import FormatError, record_missing_library
+from .._formats import canonical
+from .._keys import der, identity, public_keys
 
 try:
     from cryptography.hazmat.primitives import hashes, serialization

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
+from .._errors import FormatError, record_missing_library
+from . import cms_parts
 
 try:
     from cryptography.hazmat.primitives.asymmetric import ec

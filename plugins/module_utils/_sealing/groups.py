@@ -17,23 +17,14 @@ import datetime
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    RecoveryGroupError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption, GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import share_text
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
-    check_can_encrypt,
-    check_can_sign,
-    check_can_wrap,
-    read_certificate,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
+from .._errors import FormatError, OptionError, RecoveryGroupError
+from .._formats import names
+from .._keys.identity import key_id_of_certificate
+from .._protocol.common import AgentOption, GroupOption
+from .._remedies import offer
+from . import share_text
+from .agent_certificate import check_can_encrypt, check_can_sign, check_can_wrap, read_certificate
+from .sealed_keys import RecoveryAgent, RecoveryGroup
 
 
 def parse_groups(

@@ -16,17 +16,13 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NoReturn
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    MissingLibrary,
-    PostQuantumLayerRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+from .._algorithms import is_kem
+from .._errors import FormatError, MissingLibrary, PostQuantumLayerRefused
+from .._formats.record import Record
+from .._keys import identity
+from .._remedies import offer
+from .._statements.successors import NewGroup, Successor
+from .sealed_keys import RecoveryGroup
 
 _RULE = "the shares of an ML-KEM key need the post-quantum layer"
 
@@ -42,7 +38,7 @@ def applies_to(revision: Record) -> bool:
 def check_library() -> None:
     """Raise PostQuantumLayerRefused if this machine cannot add the layer."""
     # Imported here, because most runs have no ML-KEM key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+    from . import post_quantum_keys
 
     try:
         post_quantum_keys.import_library()

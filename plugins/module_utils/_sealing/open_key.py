@@ -17,19 +17,10 @@ from __future__ import annotations
 
 import hmac
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DigestMismatch,
-    QuorumNotReached,
-    ShareMismatch,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
-    cms_open,
-    cms_parts,
-    share_text,
-    shares_combine,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
+from .._errors import DigestMismatch, QuorumNotReached, ShareMismatch
+from .._formats import canonical
+from . import cms_open, cms_parts, share_text, shares_combine
+from .sealed_keys import Share
 
 #: The attributes on which all shares of a quorum must agree.
 _COMMON_FIELDS = (

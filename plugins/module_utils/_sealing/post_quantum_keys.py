@@ -13,15 +13,10 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyUnreadable,
-    MissingLibrary,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pkcs8
+from .._algorithms import BY_NAME
+from .._errors import FormatError, KeyUnreadable, MissingLibrary, record_missing_library
+from .._keys import file as key_file
+from .._keys import identity, pkcs8
 
 try:
     import cryptography

@@ -16,14 +16,10 @@ import os
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts, post_quantum_keys
+from .._errors import FormatError, OptionError, record_missing_library
+from .._formats import canonical
+from .._keys import der
+from . import cms_parts, post_quantum_keys
 
 try:
     from cryptography.hazmat.primitives import hashes
@@ -83,7 +79,7 @@ def read_certificate(text: str, where: str, now: datetime.datetime | None) -> by
         OptionError: The certificate is unreadable, is not valid at ``now``, or has the wrong key type or usage.
     """
     # Imported here, because code that only removes a layer reads no certificates.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
+    from . import agent_certificate
 
     certificate = agent_certificate.read_certificate(text, where, now, load_key=False, of_agent=True)
     agent_certificate.check_can_encapsulate(certificate, where)

@@ -11,14 +11,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OpenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_open, cms_parts, post_quantum_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import (
-    derive_wrapping_key,
-    encode_recipient,
-)
+from .._errors import FormatError, OpenError
+from .._formats import canonical
+from .._keys import der
+from . import cms_open, cms_parts, post_quantum_keys
+from .post_quantum_layer import derive_wrapping_key, encode_recipient
 
 
 def remove_layer(layered: bytes, private_key: Any, digest: str) -> bytes:

@@ -19,35 +19,17 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, get_usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    SigningUsageRefused,
-    UsageAlgorithmRefused,
-    UsageConflictRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pkcs8
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
-    cms_parts,
-    cms_seal,
-    share_text,
-    shares_split,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import (
-    RecoveryAgent,
-    RecoveryGroup,
-    SealedGroup,
-    SealedKey,
-    SealedShare,
-    Share,
-)
+from .._algorithms import NONSIGNING, get_usages
+from .._errors import FormatError, OptionError, SigningUsageRefused, UsageAlgorithmRefused, UsageConflictRefused
+from .._formats import canonical, names
+from .._keys import pkcs8
+from .._model import PrivateKey
+from .._protocol import key_archive as protocol
+from . import cms_parts, cms_seal, share_text, shares_split
+from .sealed_keys import RecoveryAgent, RecoveryGroup, SealedGroup, SealedKey, SealedShare, Share
 
 if TYPE_CHECKING:  # hosts whose keys are in files load no token code
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import TokenKey, WrappedKey
+    from .wrapped_key import TokenKey, WrappedKey
 
 
 class _KeyMembers(TypedDict):

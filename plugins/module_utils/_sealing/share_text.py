@@ -15,11 +15,11 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, UnknownVersion
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
+from .._algorithms import NONSIGNING
+from .._errors import FormatError, UnknownVersion
+from .._formats import canonical
+from .._formats.names import check_name
+from .sealed_keys import Share
 
 VERSION = "keyops-share/1"
 SECOND_VERSION = "keyops-share/2"
@@ -104,7 +104,7 @@ def _serialize(share: Share) -> bytes:
         lines.append(f"share-digest: {digest}")
 
     if share.wrapped:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key
+        from . import wrapped_key
 
         lines.extend(wrapped_key.dump(share.wrapped))
     lines.extend(share.values)
@@ -116,7 +116,7 @@ def _parse_wrapped_key(version: str, lines: list[str]) -> tuple[Any, list[str]]:
     if version == VERSION:
         return None, lines
     # Imported here, because hosts whose keys are in files load no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key
+    from . import wrapped_key
 
     return wrapped_key.parse(lines[: wrapped_key.LINE_COUNT]), lines[wrapped_key.LINE_COUNT :]
 

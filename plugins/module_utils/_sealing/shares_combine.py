@@ -9,11 +9,7 @@ Shamir's scheme has no integrity check: m shares always yield *some* value. The 
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    MissingLibrary,
-    QuorumNotReached,
-)
+from .._errors import FormatError, MissingLibrary, QuorumNotReached
 
 try:
     from Cryptodome.Protocol.SecretSharing import Shamir

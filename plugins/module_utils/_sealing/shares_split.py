@@ -10,7 +10,7 @@ For m = 1 there is nothing to split: every agent gets the KEK, and Cryptodome is
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, MissingLibrary
+from .._errors import FormatError, MissingLibrary
 
 try:
     from Cryptodome.Protocol.SecretSharing import Shamir

@@ -14,9 +14,9 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from .._errors import FormatError
+from .._formats import canonical
+from .._model import KeyFacts
 
 #: How K wraps the private key (DER PrivateKeyInfo, which some tokens pad with zeros first).
 #: ``aes-kwp``: RFC 5649. ``aes-kw``: RFC 3394. ``aes-kw-pkcs7``: PKCS#7 padding to 8 bytes, then RFC 3394.

@@ -21,19 +21,13 @@ from contextlib import AbstractContextManager
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AgentUnknown,
-    FormatError,
-    OpenError,
-    WrappedKeyNotProven,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts, wrapped_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
+from .. import _fips
+from .._errors import AgentUnknown, FormatError, OpenError, WrappedKeyNotProven, record_missing_library
+from .._formats import canonical
+from .._keys import der
+from .._keys.identity import key_id_of_certificate
+from . import cms_parts, wrapped_key
+from .sealed_keys import Share
 
 try:
     from cryptography.exceptions import InvalidSignature

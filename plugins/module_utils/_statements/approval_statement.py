@@ -18,18 +18,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
-    Digest,
-    Head,
-    Statement,
-    Time,
-    since,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from .._errors import FormatError
+from .._formats.canonical import check_digest
+from .._keys.identity import key_id_of_certificate
+from .codec import Digest, Head, Statement, Time, since
+from .quorum import Poll
+from .request_statement import RecoveryRequest
 
 
 @dataclass(frozen=True)

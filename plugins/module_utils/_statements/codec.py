@@ -16,16 +16,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, fields, is_dataclass
 from typing import Annotated, Any, ClassVar, NamedTuple, TypeVar, get_args, get_origin, get_type_hints
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    ApprovalMismatch,
-    FormatError,
-    RecoveryError,
-    UnknownVersion,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
+from .._errors import ApprovalMismatch, FormatError, RecoveryError, UnknownVersion
+from .._formats import canonical, dsse, times
+from .._formats.canonical import check_digest
+from .._formats.names import check_name
+from .._keys import public_keys
 
 _Parsed = TypeVar("_Parsed", bound="Document")
 _Self = TypeVar("_Self", bound="Statement")

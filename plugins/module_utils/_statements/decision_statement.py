@@ -14,25 +14,12 @@ import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    RequestExpired,
-    RequestMismatch,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
-    Digest,
-    Document,
-    Label,
-    Nonce,
-    Reason,
-    Statement,
-    Time,
-    check_reason,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
+from .._errors import FormatError, RequestExpired, RequestMismatch
+from .._formats import canonical, dsse, times
+from .._keys.identity import key_id_of_certificate
+from .._remedies import offer
+from .codec import Digest, Document, Label, Nonce, Reason, Statement, Time, check_reason
+from .quorum import Poll
 
 #: Destroys all shares of an archive whose group has lost its quorum, after the key was archived again.
 RETIRE_REVISION = "retire_revision"

@@ -11,13 +11,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
-    Digest,
-    Head,
-    Label,
-    Statement,
-    Time,
-)
+from .codec import Digest, Head, Label, Statement, Time
 
 
 @dataclass(frozen=True)

@@ -10,10 +10,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, SignatureInvalid
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Codec, Digest, Statement, Time
+from .._errors import FormatError, SignatureInvalid
+from .._formats import canonical, dsse
+from .._formats.canonical import check_digest
+from .codec import Codec, Digest, Statement, Time
 
 OUTCOMES = ("success", "refused", "failed", "alarm")
 ZEROS = "0" * 64

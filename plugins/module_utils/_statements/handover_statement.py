@@ -16,19 +16,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Any, Union
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import MAX_AGENTS
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
-    Codec,
-    Digest,
-    DigestOrEmpty,
-    Statement,
-    Time,
-    get_codec,
-    since,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+from .._errors import FormatError
+from .._formats import canonical, times
+from .._formats.record import MAX_AGENTS
+from .codec import Codec, Digest, DigestOrEmpty, Statement, Time, get_codec, since
+from .successors import NewGroup, Successor
 
 #: The maximum size of the shares in one statement, in bytes. Any vault accepts it, even after two rounds of base64.
 _MAX_BATCH_SIZE = 300_000

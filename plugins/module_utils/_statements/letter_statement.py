@@ -13,25 +13,11 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    SignatureInvalid,
-    UnknownVersion,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import AgentOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
-    Digest,
-    DigestOrEmpty,
-    Document,
-    Label,
-    Nonce,
-    Statement,
-    Time,
-    check_reason,
-    since,
-)
+from .._errors import FormatError, SignatureInvalid, UnknownVersion
+from .._formats import canonical
+from .._keys.identity import key_id_of_certificate
+from .._protocol.common import AgentOption
+from .codec import Digest, DigestOrEmpty, Document, Label, Nonce, Statement, Time, check_reason, since
 
 #: The step of a joint letter, which stands for the agent's single letters about several recovery requests.
 JOINT = "approve_several"

@@ -13,14 +13,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
-    Digest,
-    Head,
-    Reason,
-    Statement,
-    Time,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
+from .codec import Digest, Head, Reason, Statement, Time
+from .quorum import Poll
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Digest, Statement, Time
+from .codec import Digest, Statement, Time
 
 
 @dataclass(frozen=True)

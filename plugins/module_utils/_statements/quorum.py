@@ -19,10 +19,10 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, RecoveryError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Statement
+from .._errors import FormatError, KeyopsError, RecoveryError
+from .._formats.record import RecordedAgent, RecordedGroup
+from .._keys.identity import key_id_of_certificate
+from .codec import Statement
 
 _get_signer_id = functools.lru_cache(maxsize=1024)(key_id_of_certificate)  # every record has the same few agents
 

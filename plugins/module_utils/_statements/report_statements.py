@@ -8,14 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
-    Digest,
-    DigestOrEmpty,
-    Head,
-    Statement,
-    Time,
-    since,
-)
+from .codec import Digest, DigestOrEmpty, Head, Statement, Time, since
 
 
 @dataclass(frozen=True)

@@ -19,25 +19,13 @@ from __future__ import annotations
 import datetime
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    RequestExpired,
-    RequestMismatch,
-    SignatureInvalid,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import check_name, escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import (
-    Digest,
-    Nonce,
-    Statement,
-    Time,
-    check_reason,
-    since,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, KeyLocation
+from .._errors import FormatError, RequestExpired, RequestMismatch, SignatureInvalid
+from .._formats import canonical, dsse, times
+from .._formats.names import check_name, escape_controls
+from .._keys import public_keys
+from .._keys.identity import key_id_of_certificate
+from .._stores.location import TOKEN, KeyLocation
+from .codec import Digest, Nonce, Statement, Time, check_reason, since
 
 _HASHES = ("sha256", "sha1")
 #: The ``token_key_hash`` of a request whose token imports the keys, and therefore has no ephemeral key.

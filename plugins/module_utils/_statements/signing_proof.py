@@ -14,8 +14,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .. import _algorithms
+from .._errors import (
     FormatError,
     OptionError,
     PossessionNotProven,
@@ -23,9 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Statement
+from .._formats import canonical, dsse
+from .._keys import identity, post_quantum
+from .codec import Statement
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm

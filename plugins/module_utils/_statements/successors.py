@@ -9,10 +9,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Digest, Label
+from .._formats import canonical
+from .._formats.record import RecordedAgent, RecordedGroup
+from .._keys.identity import key_id_of_certificate
+from .codec import Digest, Label
 
 
 @dataclass(frozen=True)

@@ -14,8 +14,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Digest, Statement, Time, since
+from .._formats import times
+from .codec import Digest, Statement, Time, since
 
 
 @dataclass(frozen=True)

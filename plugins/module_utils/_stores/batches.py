@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KINDS, StoreKind
+from .location import KINDS, StoreKind
 
 _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")

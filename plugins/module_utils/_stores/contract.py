@@ -32,11 +32,11 @@ from __future__ import annotations
 
 from typing import Protocol, runtime_checkable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import SealingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import GeneratingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RestoringStore, RotatingStore
+from .._archiving.store import SealingStore
+from .._certification.store import ProvingStore
+from .._generation.store import GeneratingStore
+from .._key_recovery.store import InstallingStore
+from .._rotation.store import RestoringStore, RotatingStore
 
 
 @runtime_checkable

@@ -15,9 +15,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from urllib.parse import unquote
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.capabilities import Capabilities
+from .._errors import KeyReferenceError
+from .._formats import age_locations
+from .capabilities import Capabilities
 
 SUCCESSOR_SUFFIX = ".next"
 _ROTATION_SUFFIX = re.compile(r"\.(?:next|[0-9a-f]{16})\Z")
@@ -185,7 +185,7 @@ class _Tokens(StoreKind):
 
     def identify(self, text: str) -> str:
         # Not at the top: key files need no token code.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+        from .._tokens import uri
 
         return uri.identify(text)
 
@@ -194,7 +194,7 @@ class _Tokens(StoreKind):
 
     def list_hints(self, text: str) -> tuple[object, ...]:
         # Not at the top: key files need no token code.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+        from .._tokens import uri
 
         try:
             key = uri.parse(text)
@@ -229,14 +229,14 @@ class _Tokens(StoreKind):
 
     def with_name(self, text: str, name: str) -> str:
         # Not at the top: key files need no token code.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+        from .._tokens import uri
 
         return uri.rename(text, name)
 
     def selects(self, text: str, found: str) -> bool:
         """A search reports all attributes of a key, and a URI may name only some. A malformed one selects nothing."""
         # Not at the top: key files need no token code.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
+        from .._tokens import uri
 
         try:
             wanted = uri.parse(text)

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KINDS, StoreKind
+from .batches import StoreContext
+from .location import KINDS, StoreKind
 
 _STORES: dict[StoreKind, Callable[[StoreContext], Any]] = {}
 

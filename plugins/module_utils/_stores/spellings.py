@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .location import KeyLocation
 
 
 def match(declared: Iterable[str], stored: Collection[str]) -> dict[str, str]:

@@ -14,23 +14,18 @@ import os
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import refused_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people import (
-    address_book,
-    delivery_receipts,
-    releases,
-    table_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.layout import Layout, is_work_name, list_names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._people.work_directories import WorkDirectory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .. import _receipts
+from .._certification import refused_certificates
+from .._errors import KeyopsError, StateError
+from .._formats import canonical, times
+from .._fs import safe_files
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._people import address_book, delivery_receipts, releases, table_files
+from .._people.layout import Layout, is_work_name, list_names
+from .._people.work_directories import WorkDirectory
+from .._protocol import _people_keys as protocol
+from .._protocol.common import ErrorRow
+from .._remedies import offer
 
 #: Seconds to wait for a step of another run.
 _LOCK_TIMEOUT = 120.0
@@ -80,7 +75,7 @@ def _find_refusals(layout: Layout, directories: Iterable[protocol.Work]) -> dict
 
 def _pack(layout: Layout, request: protocol.PackRequest, check_mode: bool) -> FlowResult[None, protocol.PackRow]:
     # Imported lazily: a run with nothing to deliver only inspects.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._people import packing
+    from .._people import packing
 
     if check_mode:
         return FlowResult(bool(request["packages"]), [])

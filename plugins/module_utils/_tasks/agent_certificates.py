@@ -18,28 +18,18 @@ import datetime
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import agent_key_checks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyNotFound,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import MAX_KEY_FILE_SIZE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
-    certificate_signing,
-    identity,
-    pem,
-    reference,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_certificates as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+from .._certification import agent_key_checks
+from .._errors import FormatError, KeyNotFound, OptionError, record_missing_library
+from .._formats import times, x509_loading
+from .._fs import safe_files
+from .._host_task import FlowResult, HostTask
+from .._key_access import personal_keys
+from .._key_access.key_files import MAX_KEY_FILE_SIZE
+from .._keys import certificate_signing, identity, pem, reference
+from .._protocol import agent_certificates as protocol
+from .._sealing import agent_certificate
+from .._stores.location import KeyLocation
+from .._usage import csr_profiles
 
 try:
     from cryptography import x509

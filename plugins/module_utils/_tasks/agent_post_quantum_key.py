@@ -12,30 +12,17 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    MissingLibrary,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    MAX_KEY_FILE_SIZE,
-    check_new_passphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_post_quantum_key as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
-    agent_certificate,
-    post_quantum_keys,
-    post_quantum_layer,
-)
+from .. import _mistaken_secrets
+from .._errors import FormatError, KeyopsError, MissingLibrary, OptionError, record_missing_library
+from .._formats import times, x509_loading
+from .._fs import safe_files
+from .._host_task import FlowResult, HostTask
+from .._key_access import personal_keys
+from .._key_access.key_files import MAX_KEY_FILE_SIZE, check_new_passphrase
+from .._keys import certificate_signing
+from .._keys import file as key_file
+from .._protocol import agent_post_quantum_key as protocol
+from .._sealing import agent_certificate, post_quantum_keys, post_quantum_layer
 
 try:
     from cryptography import x509

@@ -8,21 +8,16 @@ No decrypted share leaves the machine.
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AgentUnknown,
-    FormatError,
-    OptionError,
-    RecoveryError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent, personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, possession
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_proof as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import proof_statement
+from .._errors import AgentUnknown, FormatError, OptionError, RecoveryError
+from .._formats import canonical, times
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access import keys_of_agent, personal_keys
+from .._keys import identity, possession
+from .._protocol import agent_proof as protocol
+from .._protocol.agent_keys import RecordsAndShares
+from .._recovery import release, revisions
+from .._sealing import wrapped_key_open
+from .._statements import proof_statement
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:

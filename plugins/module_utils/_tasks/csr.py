@@ -25,27 +25,21 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import csr_keys as keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import new_directories, own_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FormatError,
-    KeyopsError,
-    NotArchivedRefused,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_next_protection
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, group_by_kind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.signing import open_store
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
+from .. import _receipts
+from .._certification import csr_keys as keys
+from .._certification import new_directories, own_files
+from .._certification.store import ProvingKey
+from .._errors import FileError, FormatError, KeyopsError, NotArchivedRefused, OptionError
+from .._fs import safe_files
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access.key_files import choose_next_protection
+from .._keys import reference
+from .._protocol import csr as protocol
+from .._protocol.common import Diff
+from .._stores.batches import StoreContext, group_by_kind
+from .._stores.location import KeyLocation
+from .._stores.openers.signing import open_store
+from .._usage import csr_profiles, usages
 
 #: Even a CSR with thousands of names is smaller.
 _MAX_CSR_SIZE = 1024 * 1024

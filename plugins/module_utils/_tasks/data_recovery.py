@@ -21,14 +21,14 @@ Check mode also decrypts everything, but writes nothing, so it shows what can be
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import data_paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery.source_work import DecryptionRun
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, LAYER_KEY
+from .._data_recovery import data_paths
+from .._data_recovery.source_work import DecryptionRun
+from .._errors import OptionError, StateError
+from .._fs import file_locks
+from .._host_task import AnyFlowResult, HostTask
+from .._key_access.key_files import choose_lock_directory
+from .._protocol import data_recovery as protocol
+from .._protocol.approvals import CLOSE, LAYER_KEY
 
 #: The seconds to wait for another run. That run may take hours, so the waiting run then fails.
 LOCK_TIMEOUT = 60.0
@@ -53,7 +53,7 @@ def _decrypt_sources(task: HostTask[protocol.Options], task_paths: data_paths.Ta
     """
     if task_paths.sealed_directory is not None:
         # Imported lazily, so that a task that supplies its keys does not load the code that recovers archived keys.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import sealed_recovery
+        from .._data_recovery import sealed_recovery
 
         return sealed_recovery.run(task, task_paths)
 
@@ -65,7 +65,7 @@ def _decrypt_sources(task: HostTask[protocol.Options], task_paths: data_paths.Ta
     work.inspect_sources()
 
     # Imported lazily, because keys from a recovery request need no code for key files and tokens.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._data_recovery import decryption_keys
+    from .._data_recovery import decryption_keys
 
     lock_directory = choose_lock_directory(task_paths.state_dir, task.check_mode)
     with decryption_keys.load_decryptors(task.params["keys"], lock_directory) as keys:  # 4

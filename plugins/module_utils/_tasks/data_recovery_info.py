@@ -10,14 +10,14 @@ pending on this host, the work is not finished.
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_option import read_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed import sealed_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import pending_requests
+from .. import _receipts
+from .._certification.certificate_option import read_certificate
+from .._data.sealed import sealed_directory
+from .._errors import KeyopsError, OptionError
+from .._host_task import FlowResult, HostTask
+from .._keys.identity import key_id_of_certificate
+from .._protocol import data_recovery_info as protocol
+from .._recovery import pending_requests
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:

@@ -20,25 +20,17 @@ from __future__ import annotations
 
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AgentUnknown,
-    OptionError,
-    RequesterApproves,
-    ShareMismatch,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent, personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
-    key_id_of_certificate,
-    key_id_of_private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import decision_approval as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import AgentKeyOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import DecisionApproval
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.agent_proof import check_own_shares
+from .._errors import AgentUnknown, OptionError, RequesterApproves, ShareMismatch
+from .._formats import canonical, times
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access import keys_of_agent, personal_keys
+from .._keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._protocol import decision_approval as protocol
+from .._protocol.agent_keys import AgentKeyOptions
+from .._sealing import post_quantum_layer_open
+from .._statements import decision_statement
+from .._statements.decision_statement import DecisionApproval
+from .agent_proof import check_own_shares
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:

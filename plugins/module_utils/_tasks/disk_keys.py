@@ -16,21 +16,21 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips, _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import key_sealing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import disk_key, headers, keyslots, relayed_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Change, DiskItem, Outcome
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import SealReply
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import shares_split
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
+from .. import _fips, _receipts
+from .._archiving import key_sealing
+from .._disks import disk_key, headers, keyslots, relayed_keys
+from .._errors import KeyopsError, OptionError
+from .._formats import canonical, times
+from .._fs import file_locks
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._keys import file as key_file
+from .._keys import identity
+from .._model import Receipt
+from .._protocol import disk_keys as protocol
+from .._protocol.disk_keys import Change, DiskItem, Outcome
+from .._protocol.key_archive import SealReply
+from .._sealing import shares_split
+from .._sealing.groups import parse_groups
 
 _Task = HostTask[protocol.Options]
 _Work = Callable[[_Task, DiskItem, Change], Outcome]

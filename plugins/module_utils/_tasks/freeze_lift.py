@@ -14,25 +14,18 @@ from __future__ import annotations
 
 import contextlib
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AgentUnknown,
-    ApprovalMismatch,
-    FormatError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, freeze, names, record, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
-    key_id_of_certificate,
-    key_id_of_private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import freeze_lift as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement as lifts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head, check_reason
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted
+from .._errors import AgentUnknown, ApprovalMismatch, FormatError
+from .._formats import canonical, freeze, names, record, times
+from .._host_task import FlowResult, HostTask
+from .._key_access import personal_keys
+from .._keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._protocol import freeze_lift as protocol
+from .._protocol.approvals import KeyLocation
+from .._protocol.common import LogHead
+from .._recovery import revisions
+from .._statements import lift_statement as lifts
+from .._statements.codec import Head, check_reason
+from .._statements.quorum import has_voted
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.UnfreezeReply, protocol.UnfreezeRow]:

@@ -9,12 +9,12 @@ import contextlib
 import os
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import mounts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
+from .. import _receipts
+from .._discovery import mounts
+from .._formats.names import join_first
+from .._fs import safe_files
+from .._host_task import FlowResult, HostTask
+from .._protocol import host_retirement as protocol
 
 _DIRECTORIES = (
     "certificate_requests",

@@ -15,32 +15,21 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileMissing,
-    FormatError,
-    KeyNotFound,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    OpenToken,
-    OpenTokens,
-    RequestedKey,
-    key_in_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference, token_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_certificate as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import get_validity_time
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates, destruction
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import session
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from .. import _receipts
+from .._certification import certificate_files
+from .._errors import FileMissing, FormatError, KeyNotFound, OptionError, record_missing_library
+from .._formats import times, x509_loading
+from .._host_task import FlowResult, HostTask
+from .._key_access.key_files import choose_lock_directory
+from .._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
+from .._keys import identity, reference, token_facts
+from .._protocol import hsm_certificate as protocol
+from .._sealing.agent_certificate import get_validity_time
+from .._stores.location import KeyLocation
+from .._stores.tokens import certificates, destruction
+from .._tokens import session
+from .._tokens import uri as uris
+from .._tokens.objects import TokenObject
 
 try:
     from cryptography.hazmat.primitives.serialization import Encoding

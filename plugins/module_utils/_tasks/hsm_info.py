@@ -15,23 +15,18 @@ from __future__ import annotations
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.leftover_notes import LeftoverNotes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Reason
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import (
-    TOKEN_PARTS,
-    build_token_facts_row,
-    lock_for_logins,
-    read_token,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import capabilities, objects, probe, session
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+from .. import _receipts
+from .._errors import KeyopsError
+from .._host_task import FlowResult, HostTask
+from .._key_access.leftover_notes import LeftoverNotes
+from .._key_access.removal_reasons import Reason
+from .._key_access.token_items import TOKEN_PARTS, build_token_facts_row, lock_for_logins, read_token
+from .._protocol import hsm_info as protocol
+from .._tokens import capabilities, objects, probe, session
+from .._tokens import library as libraries
+from .._tokens.library import TokenFacts
+from .._tokens.objects import TokenObject
+from .._tokens.uri import TokenUri
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
@@ -65,7 +60,7 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
 def _rehearse(token_uri: TokenUri, pin: str, state_dir: str, warnings: list[str]) -> list[protocol.RehearsalRow]:
     """Take test keys through their lifecycle on the one token that a URI names."""
     # Not at the top: an audit needs none of the stores.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rehearsal import report, workspace
+    from .._rehearsal import report, workspace
 
     path = str(token_uri.module_path)
     parts = {part: getattr(token_uri, part) for part in TOKEN_PARTS}

@@ -22,8 +22,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _logins, _mistaken_secrets, _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .. import _logins, _mistaken_secrets, _receipts
+from .._errors import (
     KeyopsError,
     OptionError,
     TokenAmbiguous,
@@ -33,15 +33,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenNotEmpty,
     WrongPin,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import build_token_facts_row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import hsm_token as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import token_contents
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, objects, session, uri
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access.key_files import choose_lock_directory
+from .._key_access.token_items import build_token_facts_row
+from .._protocol import hsm_token as protocol
+from .._protocol.common import Diff, ErrorRow
+from .._stores.tokens import token_contents
+from .._tokens import calls, objects, session, uri
+from .._tokens import library as libraries
+from .._tokens.library import TokenFacts
 
 _PinName = Literal["pin", "so_pin", "old_pin", "old_so_pin"]
 #: The PINs that each action sets.

@@ -17,32 +17,22 @@ import os
 from collections.abc import Mapping
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import new_receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.examined_keys import (
-    ExaminedKey,
-    examine_keys,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.keys_to_archive import is_only_a_copy
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import open_stores
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyopsError,
-    OptionError,
-    SigningAttributeRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.sealing import open_store
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    eligibility,
-    explicit_usage,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
+from .. import _receipts
+from .._archiving import new_receipts
+from .._archiving.examined_keys import ExaminedKey, examine_keys
+from .._archiving.keys_to_archive import is_only_a_copy
+from .._archiving.store import open_stores
+from .._errors import KeyopsError, OptionError, SigningAttributeRefused
+from .._formats import canonical
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._keys import certificate_parts
+from .._protocol import key_archive as protocol
+from .._protocol.common import ErrorRow
+from .._remedies import offer
+from .._stores.location import KeyLocation
+from .._stores.openers.sealing import open_store
+from .._usage import eligibility, explicit_usage
+from .._usage.key_evidence import Evidence
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -51,13 +41,13 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
         return _gather_facts(task)
     if task.step == protocol.SEAL.name:
         # Imported here, so that a host whose keys are all archived loads no sealing code.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import key_sealing
+        from .._archiving import key_sealing
 
         with open_stores(task, open_store) as stores:
             return key_sealing.run(task, stores)
     if task.step == protocol.PROVE.name:
         # Imported here, because few tasks have a key that signs.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import refused_signing_keys
+        from .._archiving import refused_signing_keys
 
         with open_stores(task, open_store) as stores:
             return refused_signing_keys.run(task, stores)
@@ -89,7 +79,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         opened = stores.collect_certificates().opened
         if task.params["predecessors"]:
             # Imported here: few tasks ask for predecessors.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
+            from .._archiving import rotated_keys
 
             key_ids = {key.evidence.facts.key_id for key in examined if key.evidence}
             found = rotated_keys.find_predecessors(items, stores, key_ids)
@@ -108,7 +98,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     relay = describe_evidence(examined + old_keys)
     if request.get("other_files"):
         # Imported here: only the role archive asks for these.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import other_signing_keys
+        from .._archiving import other_signing_keys
 
         relay["signing_keys"], unread = other_signing_keys.describe(request["other_files"], task.params["other_keys"])
         warnings += unread

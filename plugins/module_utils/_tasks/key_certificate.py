@@ -27,8 +27,8 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
+from .. import _receipts
+from .._certification import (
     certificate_files,
     held_requests,
     installed_certificates,
@@ -37,35 +37,25 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._certification im
     refused_certificates,
     uninstalled_certificates,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.certificate_files import CertificateFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    CertificateRefused,
-    FileError,
-    KeyopsError,
-    KeyUnreadable,
-    OptionError,
-    TokenMissing,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    path_in_errors,
-    read_facts,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import SUCCESSOR_SUFFIX, KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._certification.certificate_files import CertificateFile
+from .._errors import CertificateRefused, FileError, KeyopsError, KeyUnreadable, OptionError, TokenMissing
+from .._formats import clocks, times
+from .._fs import safe_directories, safe_files
+from .._fs.safe_directories import explain_error
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access import key_bundles
+from .._key_access.key_files import path_in_errors, read_facts
+from .._keys import certificate_parts, pem
+from .._model import KeyFacts
+from .._protocol import key_certificate as protocol
+from .._protocol.common import ErrorRow
+from .._protocol.csr import KeyAccess
+from .._remedies import offer
+from .._rotation import issued_files
+from .._stores.batches import StoreContext
+from .._stores.location import SUCCESSOR_SUFFIX, KeyLocation
+from .._usage import certificate_reading
+from .._usage.key_evidence import CertificateFacts
 
 
 @dataclass(frozen=True)
@@ -147,8 +137,8 @@ def _prove_possession(task: HostTask[protocol.Options]) -> list[protocol.ProofRo
 def _answer_challenge(item: protocol.KeyItem, request: protocol.ProofRequest, state_dir: str) -> protocol.ProofRow:
     """Open the store of an item's key, and return the key's answer to a challenge."""
     # Not at the top: most keys sign their CSRs.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import explain_missing_key
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.signing import open_store
+    from .._certification.store import explain_missing_key
+    from .._stores.openers.signing import open_store
 
     access = KeyAccess(key=item["key"] or "", passphrase=item["passphrase"], pin=item["pin"])
     if _lacks_pin(item):
@@ -185,9 +175,9 @@ def _issue_self_signed(
 ) -> protocol.SelfSigningRow:
     """Open the store of an item's key, and return the key's new self-signed certificate."""
     # Not at the top: most certificates come from a CA.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import self_signing
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import explain_missing_key
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.signing import open_store
+    from .._certification import self_signing
+    from .._certification.store import explain_missing_key
+    from .._stores.openers.signing import open_store
 
     if not item["key"]:
         raise OptionError("key: is missing; the issuer self_signed signs with it")
@@ -210,7 +200,7 @@ def _lacks_pin(item: protocol.KeyItem) -> bool:
 def _update_challenges(task: HostTask[protocol.Options]) -> None:
     """Publish or withdraw the ACME challenges in the webroot."""
     # Not at the top: only an ACME order needs it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import webroot_challenges
+    from .._certification import webroot_challenges
 
     request = task.read_relay(protocol.PUBLISH)  # both steps have the same relay
     if task.step == protocol.PUBLISH.name:
@@ -463,8 +453,8 @@ def _update_stores(
     if not paths:
         return {}
     # Not at the top: key files need no store.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import stored_certificates
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.signing import open_store
+    from .._certification import stored_certificates
+    from .._stores.openers.signing import open_store
 
     # The notes come first, because they tell this host's certificates in a store from those of other hosts.
     state_files = []
@@ -508,7 +498,7 @@ def _plan_installation(new: protocol.NewCertificate, item: protocol.KeyItem, sta
     former_ca_name = None
     if old and chain[0].is_authority and not path.endswith(SUCCESSOR_SUFFIX):
         # Not at the top: few certificates are a CA's.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_history
+        from .._ca import ca_history
 
         former_ca_name = ca_history.plan_former_name(path, old.certificates, chain[0])
     return _Installation(new_ders[0], new_file, existing, [*backups, note_file], backup_path, former_ca_name)
@@ -525,7 +515,7 @@ def _require_no_clock_conflict(path: str, new: CertificateFacts, installed: Cert
 
 def _read_validity(certificate: CertificateFacts) -> clocks.Validity | None:
     # Not at the top: only a renewal needs it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
+    from .._discovery import describe
 
     description = describe.describe_certificate(certificate)
     return clocks.parse_validity(description["not_before"], description["not_after"])

@@ -25,47 +25,25 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports, _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import (
-    envelope,
-    passwords,
-    pkcs12_mac,
-    pkcs12_write,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyExists,
-    OptionError,
-    WrongKeyRecovered,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export import (
-    export_options,
-    export_plan,
-    export_recipients,
-    export_sources,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_plan import Plan
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import (
-    Export,
-    ExportFacts,
-    SourceKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import ExportVersion
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_files import ExistingFile, NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    choose_next_protection,
-    load_validated,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .. import _exports, _receipts
+from .._delivery import envelope, passwords, pkcs12_mac, pkcs12_write
+from .._errors import FormatError, KeyExists, OptionError, WrongKeyRecovered
+from .._export import export_options, export_plan, export_recipients, export_sources
+from .._export.export_failures import ExportFailures
+from .._export.export_options import ExportSpec
+from .._export.export_plan import Plan
+from .._export.export_sources import Export, ExportFacts, SourceKey
+from .._exports import ExportVersion
+from .._formats import canonical, times
+from .._fs import safe_files
+from .._fs.safe_files import ExistingFile, NewFile
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access.key_files import choose_next_protection, load_validated
+from .._keys import pem, reference
+from .._model import PrivateKey
+from .._protocol import key_export as protocol
+from .._protocol.common import Diff
+from .._remedies import offer
 
 _MEDIA_TYPES = {"pkcs12": "application/x-pkcs12", "pkcs8": "application/pkcs8-encrypted"}
 _CHANGING_ACTIONS = ("created", "replaced", "adjusted")
@@ -135,7 +113,7 @@ def _export_to_tokens(
     if not exports:
         return []
     # Imported lazily, so that a host that only writes files loads no PKCS#11 code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import export as export_tokens
+    from .._stores.tokens import export as export_tokens
 
     finished = []
     for specs in export_tokens.group_by_token([export.spec for export in exports]):

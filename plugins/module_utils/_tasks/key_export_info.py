@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports, _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .. import _exports, _receipts
+from .._host_task import FlowResult, HostTask
+from .._keys import reference
+from .._protocol import key_export_info as protocol
+from .._stores.location import KeyLocation
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:

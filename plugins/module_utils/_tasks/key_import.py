@@ -15,31 +15,19 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import (
-    import_files,
-    import_plan,
-    imported_keys,
-    key_sealing,
-    new_receipts,
-    refused_signing_keys,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.import_files import ImportSource
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import process_pool
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_import as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
-    FactsReply,
-    ProveReply,
-    RelayedKey,
-    SealReply,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_archive
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+from .. import _receipts
+from .._archiving import import_files, import_plan, imported_keys, key_sealing, new_receipts, refused_signing_keys
+from .._archiving.import_files import ImportSource
+from .._data import process_pool
+from .._errors import KeyopsError, StateError
+from .._formats import times
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._keys import file as key_file
+from .._protocol import key_import as protocol
+from .._protocol.key_archive import FactsReply, ProveReply, RelayedKey, SealReply
+from .._sealing.groups import parse_groups
+from .._usage import untrusted_files
+from . import key_archive
 
 #: The number of file groups that one process takes at a time.
 _AT_ONCE = 16

@@ -25,39 +25,28 @@ import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    FrozenRefused,
-    KeyopsError,
-    KeyUnreadable,
-    OptionError,
-    RecoveryError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
-    expected_locations,
-    in_memory_recovery,
-    recovered_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.disk_key_files import DiskKeyFiles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.recovered_chains import ChainFinder
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import LAYER_KEY
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, LogHead
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import approved_keys, pending_requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, group_by_kind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KINDS, KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.installation import open_store
+from .. import _receipts
+from .._certification import certificate_files
+from .._certification.store import WantedCertificate
+from .._errors import FormatError, FrozenRefused, KeyopsError, KeyUnreadable, OptionError, RecoveryError
+from .._formats import times
+from .._formats.record import check_id
+from .._fs import safe_files
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access import key_file_facts
+from .._key_recovery import expected_locations, in_memory_recovery, recovered_certificates
+from .._key_recovery.disk_key_files import DiskKeyFiles
+from .._key_recovery.recovered_chains import ChainFinder
+from .._key_recovery.store import InstallingStore, KeyToInstall
+from .._keys import reference
+from .._model import Receipt
+from .._protocol import key_recovery as protocol
+from .._protocol.approvals import LAYER_KEY
+from .._protocol.common import Diff, LogHead
+from .._recovery import approved_keys, pending_requests
+from .._stores.batches import StoreContext, group_by_kind
+from .._stores.location import KINDS, KeyLocation
+from .._stores.openers.installation import open_store
 
 
 @dataclass(frozen=True)

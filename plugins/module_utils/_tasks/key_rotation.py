@@ -20,22 +20,16 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
-    key_inspection,
-    key_switch,
-    rotation_lock,
-    rotation_relay,
-    switch_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, map_by_kind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.rotation import open_store
+from .. import _receipts
+from .._errors import OptionError
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._protocol import key_rotation as protocol
+from .._remedies import offer
+from .._rotation import key_inspection, key_switch, rotation_lock, rotation_relay, switch_files
+from .._rotation.store import RotatingStore, Rotation
+from .._stores.batches import StoreContext, map_by_kind
+from .._stores.location import KeyLocation, StoreKind
+from .._stores.openers.rotation import open_store
 
 _Task = HostTask[protocol.RotationOptions]
 _Keys = Sequence[tuple[RotatingStore, Rotation]]

@@ -17,17 +17,17 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import served_notes, service_updates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.served_notes import ServedNote
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .. import _receipts
+from .._errors import KeyopsError
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._protocol import key_services as protocol
+from .._rotation import served_notes, service_updates
+from .._rotation.served_notes import ServedNote
+from .._stores.batches import StoreContext
+from .._stores.location import KeyLocation
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RestoringStore
+    from .._rotation.store import RestoringStore
 
 _Task = HostTask[protocol.Options]
 
@@ -43,7 +43,7 @@ def run(task: _Task) -> AnyFlowResult:
         return _restore(task, state_dir)
     if task.step == protocol.TRUST.name:
         # Not at the top: only items with ca_file or crl_file need the X.509 library.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import trust_files
+        from .._rotation import trust_files
 
         return trust_files.update(task, state_dir)
     return service_updates.run(task)
@@ -78,7 +78,7 @@ def _record_attempt(task: _Task, state_dir: str) -> FlowResult[dict[str, list[st
 def _confirm(task: _Task, state_dir: str) -> FlowResult[None, protocol.ConfirmationRow]:
     """Verify the notified services, and record what they have loaded."""
     # Not at the top: most runs notify no service.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import service_checks
+    from .._rotation import service_checks
 
     warnings: list[str] = []
     with contextlib.ExitStack() as stack:
@@ -92,7 +92,7 @@ def _confirm(task: _Task, state_dir: str) -> FlowResult[None, protocol.Confirmat
 def _restore(task: _Task, state_dir: str) -> FlowResult[protocol.UpdateReply, protocol.Row]:
     """Restore the previous version of each key, and update its copies."""
     # Not at the top: most runs restore nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import service_checks
+    from .._rotation import service_checks
 
     versions = task.read_relay(protocol.RESTORE)
     failed_rows = {}
@@ -113,6 +113,6 @@ def _restore(task: _Task, state_dir: str) -> FlowResult[protocol.UpdateReply, pr
 def _open_store(state_dir: str, stack: contextlib.ExitStack, item: protocol.KeyItem) -> RestoringStore:
     """Open the store of a key that its services have rejected."""
     # Not at the top: most runs restore nothing.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers import restoring
+    from .._stores.openers import restoring
 
     return restoring.open_store(KeyLocation.of_item(item).kind, StoreContext([item], state_dir, False, stack))

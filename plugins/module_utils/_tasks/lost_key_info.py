@@ -10,20 +10,20 @@ from __future__ import annotations
 
 import contextlib
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as inspection
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import pending_requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.installation import open_destination
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key_info
+from .. import _receipts
+from .._errors import AlgorithmUnavailable, KeyopsError
+from .._formats import times
+from .._host_task import FlowResult, HostTask
+from .._key_access.key_reader import KeyReader
+from .._protocol import lost_key_info as protocol
+from .._protocol import private_key_info as inspection
+from .._recovery import pending_requests
+from .._statements.request_statement import RecoveryRequest
+from .._stores import spellings
+from .._stores.batches import StoreContext
+from .._stores.location import KeyLocation
+from .._stores.openers.installation import open_destination
+from . import private_key_info
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[protocol.InspectReply, protocol.InspectRow]:

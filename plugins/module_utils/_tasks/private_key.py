@@ -20,34 +20,20 @@ import contextlib
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_report, permits
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import (
-    add_removals,
-    decide,
-    read_key_specs,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
-    AppliedDecision,
-    ExistingKey,
-    GeneratingStore,
-    KeySpec,
-    PlannedAction,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import (
-    StoreContext,
-    group_by_kind,
-    map_by_kind,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, StoreKind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.generation import open_store
+from .. import _receipts
+from .._errors import KeyExists, OptionError
+from .._formats import canonical
+from .._generation import key_report, permits
+from .._generation.key_plan import add_removals, decide, read_key_specs
+from .._generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access import key_removal
+from .._model import Receipt
+from .._protocol import private_key as protocol
+from .._stores import spellings
+from .._stores.batches import StoreContext, group_by_kind, map_by_kind
+from .._stores.location import KeyLocation, StoreKind
+from .._stores.openers.generation import open_store
 
 _Stores = Mapping[StoreKind, GeneratingStore]
 
@@ -159,7 +145,7 @@ def _require_secret_sharing(decisions: Sequence[PlannedAction], locations: Colle
     for decision in decisions:
         if decision.action in ("create", "replace") and decision.spec.key in locations:
             # Not at the top: it loads Cryptodome, which a run without new keys does not need.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import shares_split
+            from .._sealing import shares_split
 
             shares_split.require_library(decision.spec.key)
 
@@ -180,7 +166,7 @@ def _find_certified_ca_keys(items: Sequence[protocol.KeyItem], missing: Collecti
         if not (item["certificate_authority"] and path and item["state"] == "present" and item["key"] in missing):
             continue
         # Not at the top: few keys are a CA's.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+        from .._certification import certificate_files
 
         file = certificate_files.read(path, item["passphrase"])
         if file and file.certificates:
@@ -196,7 +182,7 @@ def _read_certificates(decisions: Sequence[PlannedAction]) -> list[str]:
         if decision.action not in ("keep", "adjust") or not spec.certificate:
             continue
         # Not at the top: many keys name no certificate.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+        from .._certification import certificate_files
 
         key_id = decision.required_key.facts.key_id
         for certificate in certificate_files.read_key_certificates(spec.certificate, key_id, spec.passphrase):

@@ -22,20 +22,16 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import WrongPin
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import host_search, key_listing, key_rows
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import Inspection
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers import inspection as openers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    directory_certificates,
-    evidence_gathering,
-    ssh,
-)
+from .. import _receipts
+from .._errors import WrongPin
+from .._host_task import FlowResult, HostTask
+from .._inspection import host_search, key_listing, key_rows
+from .._inspection.store import Inspection
+from .._model import Receipt
+from .._protocol import private_key_info as protocol
+from .._stores.batches import StoreContext
+from .._stores.openers import inspection as openers
+from .._usage import directory_certificates, evidence_gathering, ssh
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
@@ -116,7 +112,7 @@ def _describe_records(
 ) -> protocol.ReturnValues:
     """Return the receipts, the files that are kept on purpose, and the validity of the named keys' certificates."""
     # Imported here, because only a search needs them.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import certificate_validity, kept_files
+    from .._inspection import certificate_validity, kept_files
 
     key_ids = {key.facts.key_id for key in host.named + host.others if key.facts}
     return {
@@ -129,7 +125,7 @@ def _describe_records(
 def _add_deliveries(extra: protocol.ReturnValues, searched: host_search.SearchResult, waiting: Sequence[str]) -> None:
     """Report which of people's files and pages are gone, and list the other files as kept on purpose."""
     # Imported here, because only a station needs it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import waiting_files
+    from .._inspection import waiting_files
 
     extra["_taken"] = waiting_files.list_taken(waiting)
     extra["kept_files"] += waiting_files.build_rows(searched.inventory, waiting)
@@ -159,7 +155,7 @@ def _build_proposals(
     examined are appended to ``problems``.
     """
     # Imported here, because audits do not need it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import proposals
+    from .._inspection import proposals
 
     evidence_by_key_id = {evidence.facts.key_id: evidence for evidence in gathered.evidence}
     return proposals.propose(searched.inventory, evidence_by_key_id, state_dir, problems)
@@ -168,13 +164,13 @@ def _build_proposals(
 def _inspect_volumes(options: protocol.VolumeOptions, problems: list[str]) -> protocol.Volumes:
     """Return the headers of the named devices and of those in crypttab."""
     # Imported here, because only audits and incidents need it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import crypttab
+    from .._disks import crypttab
 
     listed = crypttab.list_headers(options["crypttab"], problems) if options["crypttab"] else []
     devices = dict.fromkeys(options["devices"] + listed)
     if not devices:
         return {"headers": [], "crypttab": []}
 
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
+    from .._disks import headers
 
     return {"headers": [headers.inspect(device) for device in devices], "crypttab": listed}

@@ -12,20 +12,15 @@ An item that cannot be fixed gets an error in its result row; the other items ar
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import file_contents
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileMissing,
-    KeyopsError,
-    KeyUnreadable,
-    WrongPassphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import MAX_KEY_FILE_SIZE, read_mode
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_permissions as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, TSS2
+from .._discovery import file_contents
+from .._errors import FileMissing, KeyopsError, KeyUnreadable, WrongPassphrase
+from .._fs import safe_files
+from .._host_task import FlowResult, HostTask
+from .._key_access.key_files import MAX_KEY_FILE_SIZE, read_mode
+from .._keys import file as key_file
+from .._protocol import private_key_permissions as protocol
+from .._protocol.common import Diff
+from .._protocol.private_key_info import AGE, TSS2
 
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:

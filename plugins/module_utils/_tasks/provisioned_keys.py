@@ -13,26 +13,17 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import (
-    BatchReply,
-    BatchRequest,
-    BatchStep,
-    StepReply,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyItem as CsrItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import PossessionOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem, Volume
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import RECEIPT
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
-    BATCH,
-    Options,
-    Reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import new_keys
+from .._errors import KeyopsError
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._options import KEYS_OPTION_BY_MODULE
+from .._protocol.batch import BatchReply, BatchRequest, BatchStep, StepReply
+from .._protocol.csr import KeyItem as CsrItem
+from .._protocol.csr import PossessionOption
+from .._protocol.disk_keys import DiskItem, Volume
+from .._protocol.key_archive import RECEIPT
+from .._protocol.private_key import KeyItem
+from .._protocol.provisioned_keys import BATCH, Options, Reply
+from .._rotation import new_keys
 
 Flow = Callable[[HostTask[Any]], AnyFlowResult]
 
@@ -47,7 +38,7 @@ def run(task: HostTask[Options]) -> AnyFlowResult:
 def run_disk_step(task: HostTask[Any]) -> AnyFlowResult:
     """Run a step of disk_keys."""
     # Imported here, because few calls change a disk.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import disk_keys
+    from . import disk_keys
 
     return disk_keys.run(task)
 
@@ -57,7 +48,7 @@ def inspect_disks(items: Sequence[DiskItem]) -> list[Volume]:
     if not items:
         return []
     # Imported here, because many hosts have no disks.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
+    from .._disks import headers
 
     return [headers.report(item["device"]) for item in items]
 
@@ -104,8 +95,8 @@ def run_steps(task: HostTask[Any], request: BatchRequest, reply: BatchReply, loa
 
 def _check_possession(item: CsrItem, options: PossessionOption, key: KeyItem) -> None:
     # Not at the top: most keys sign their own CSRs.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import planned_csrs
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.signing import FileKeys
+    from .._certification import planned_csrs
+    from .._stores.files.signing import FileKeys
 
     planned_csrs.check_possession(item, options, key, FileKeys())
 
@@ -115,7 +106,7 @@ def read_certificates(paths: Mapping[str, str], passphrases: Mapping[str, str | 
     if not paths:
         return {}
     # Not at the top: many keys name no certificate.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
+    from .._certification import certificate_files
 
     texts = {}
     for key, path in paths.items():
@@ -153,25 +144,25 @@ def load_flow(step: BatchStep) -> Flow:
     module = step["module"]
     # Imported here, so that a call loads only the flows of its steps.
     if module == "private_key":
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import private_key
+        from . import private_key
 
         return private_key.run
     if module == "key_archive" and step["step"] == RECEIPT.name:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import new_receipts
+        from .._archiving import new_receipts
 
         return new_receipts.store_receipts
     if module == "key_archive":
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_archive
+        from . import key_archive
 
         return key_archive.run
     if module == "csr":
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import csr
+        from . import csr
 
         return csr.run
     if module == "key_certificate":
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_certificate
+        from . import key_certificate
 
         return key_certificate.run
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import service_updates
+    from .._rotation import service_updates
 
     return service_updates.run

@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .._errors import (
     AgentUnknown,
     FormatError,
     FrozenRefused,
@@ -32,19 +32,19 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     RecoveryError,
     RequestMismatch,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, names, record, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_similar_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_approval as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeyLocation, RelayedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
+from .._formats import canonical, names, record, times
+from .._formats.owners import suggest_similar_name
+from .._host_task import FlowResult, HostTask
+from .._key_access import keys_of_agent
+from .._protocol import recovery_approval as protocol
+from .._protocol.approvals import KeyLocation, RelayedKey
+from .._protocol.common import LogHead
+from .._recovery import release, revisions
+from .._sealing import layer_requirement
+from .._statements import approval_statement as approvals
+from .._statements import request_statement as requests
+from .._statements.codec import Head
+from .._statements.request_statement import RecoveryRequest
 
 
 @dataclass(frozen=True)
@@ -116,7 +116,7 @@ def _drop_unsupported_post_quantum_key(request: RecoveryRequest) -> tuple[Recove
     if not request.post_quantum_key:
         return request, []
     # Imported here, because many recovery requests have no such key.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+    from .._sealing import post_quantum_keys
 
     try:
         post_quantum_keys.import_library()

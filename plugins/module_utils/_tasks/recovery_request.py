@@ -18,37 +18,25 @@ import secrets
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions, _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    FormatError,
-    KeyNotFound,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, periods, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import UnwrappingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import availability, pem, post_quantum, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import (
-    key_id_of_certificate,
-    key_id_of_private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import pending_requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
-    check_can_sign,
-    read_certificate,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, group_by_kind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.openers.installation import open_destination
+from .. import _predictions, _receipts
+from .._errors import AlgorithmUnavailable, FormatError, KeyNotFound, OptionError, record_missing_library
+from .._formats import canonical, periods, times
+from .._formats.record import check_id
+from .._fs import safe_files
+from .._host_task import FlowResult, HostTask
+from .._key_access import personal_keys
+from .._key_access.key_files import choose_lock_directory
+from .._key_recovery.store import UnwrappingStore
+from .._keys import availability, pem, post_quantum, reference
+from .._keys.identity import key_id_of_certificate, key_id_of_private_key
+from .._protocol import recovery_request as protocol
+from .._recovery import pending_requests
+from .._sealing.agent_certificate import check_can_sign, read_certificate
+from .._statements import request_statement as requests
+from .._statements.request_statement import RecoveryRequest
+from .._stores.batches import StoreContext, group_by_kind
+from .._stores.location import KeyLocation
+from .._stores.openers.installation import open_destination
 
 try:
     from cryptography.hazmat.primitives import serialization

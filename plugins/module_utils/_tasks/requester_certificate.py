@@ -13,24 +13,15 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    MAX_KEY_FILE_SIZE,
-    read_private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import requester_certificate as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import (
-    get_validity_time,
-    read_certificate,
-)
+from .. import _algorithms
+from .._errors import OptionError, record_missing_library
+from .._formats import times, x509_loading
+from .._fs import safe_files
+from .._host_task import FlowResult, HostTask
+from .._key_access.key_files import MAX_KEY_FILE_SIZE, read_private_key
+from .._keys import identity, reference
+from .._protocol import requester_certificate as protocol
+from .._sealing.agent_certificate import get_validity_time, read_certificate
 
 try:
     from cryptography import x509

@@ -19,7 +19,7 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
+from .._ca import (
     ca_copy,
     ca_replies,
     ca_settings,
@@ -29,21 +29,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
     revocation_index,
     shared_revocations,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import (
-    CRL_PEM,
-    KEY_COMPROMISE,
-    Records,
-    Revocation,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update import (
-    CrlUpdate,
-    NotesNeeded,
-    has_new_notes,
-    require_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import former_ca_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .._ca.authority import CertificateAuthority
+from .._ca.ca_records import CRL_PEM, KEY_COMPROMISE, Records, Revocation
+from .._ca.crl_update import CrlUpdate, NotesNeeded, has_new_notes, require_notes
+from .._certification import former_ca_keys
+from .._errors import (
     FileError,
     FormatError,
     IssuerRefused,
@@ -52,17 +42,14 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     StateError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import (
-    BANS_NEEDED,
-    NOTES_NEEDED,
-)
+from .._formats import canonical, times, x509_loading
+from .._fs import safe_files
+from .._host_task import FlowResult, HostTask
+from .._key_access import personal_keys
+from .._keys import identity, pem
+from .._protocol import revoked_certificates as protocol
+from .._protocol.issuer_types import RevocationRow
+from .._protocol.revocation_notes import BANS_NEEDED, NOTES_NEEDED
 
 try:
     from cryptography import x509

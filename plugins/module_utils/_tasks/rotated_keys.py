@@ -14,15 +14,15 @@ import os
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import rotated_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import BatchStep
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import WriteRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_lock
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import provisioned_keys
+from .. import _receipts
+from .._fs import safe_files
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._protocol import rotated_keys as protocol
+from .._protocol.batch import BatchStep
+from .._protocol.key_certificate import WriteRow
+from .._rotation import rotation_lock
+from .._stores.location import KeyLocation
+from . import provisioned_keys
 
 _Task = HostTask[protocol.Options]
 
@@ -66,11 +66,11 @@ def _load_flow(step: BatchStep) -> provisioned_keys.Flow:
     module = step["module"]
     # Imported here, so that a call loads only the flows of its steps.
     if module == "key_rotation":
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_rotation
+        from . import key_rotation
 
         return key_rotation.run
     if module == "key_export_info":
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_export_info
+        from . import key_export_info
 
         return key_export_info.run
     if module == "rotated_keys":
@@ -93,8 +93,8 @@ def _read_certificates(task: HostTask[Any]) -> FlowResult[dict[str, str], None]:
 
 def _install_supplied(task: HostTask[Any]) -> FlowResult[None, WriteRow]:
     """Install the certificate that the operator has supplied for one key. Its file stays, in case of a rollback."""
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_certificates
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import key_certificate
+    from .._rotation import rotation_certificates
+    from . import key_certificate
 
     (item,) = task.params["keys"]
     request = task.read_relay(protocol.INSTALL_SUPPLIED)
@@ -107,7 +107,7 @@ def _install_supplied(task: HostTask[Any]) -> FlowResult[None, WriteRow]:
 
 def _remove_supplied(task: HostTask[Any]) -> FlowResult[None, None]:
     """Remove the file of one key's supplied certificate, unless it has changed since it was found installed."""
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_certificates
+    from .._rotation import rotation_certificates
 
     (item,) = task.params["keys"]
     request = task.read_relay(protocol.REMOVE_SUPPLIED)

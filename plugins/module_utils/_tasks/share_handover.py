@@ -11,21 +11,18 @@ from __future__ import annotations
 
 import contextlib
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import handed_shares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import (
-    parse_kem_certificate,
-    parse_successor,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_handover as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import SharesRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import IdentifyReply
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import sign_handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
+from .._errors import FormatError, OptionError
+from .._formats import canonical
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access import keys_of_agent
+from .._membership import handed_shares
+from .._membership.change_options import parse_kem_certificate, parse_successor
+from .._protocol import share_handover as protocol
+from .._protocol.agent_keys import SharesRequest
+from .._protocol.share_transfer import IdentifyReply
+from .._recovery import release, revisions
+from .._statements.handover_statement import sign_handover
+from .._statements.successors import Successor
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:

@@ -14,40 +14,21 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    RecoveryError,
-    ShareMismatch,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
-    change_options,
-    handed_shares,
-    new_shares,
-    released_shares,
-    successions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.outgoing_shares import OutgoingShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.released_shares import ReleasedShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_repair as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import IdentifyReply
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
-    layer_requirement,
-    share_text,
-    shares_combine,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import Share
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
+from .._errors import FormatError, OptionError, RecoveryError, ShareMismatch
+from .._formats import canonical
+from .._formats.record import Record, RecordedAgent, RecordedGroup
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access import keys_of_agent
+from .._membership import change_options, handed_shares, new_shares, released_shares, successions
+from .._membership.outgoing_shares import OutgoingShares
+from .._membership.released_shares import ReleasedShares
+from .._protocol import share_repair as protocol
+from .._protocol.agent_keys import RecordsAndShares
+from .._protocol.share_transfer import IdentifyReply
+from .._recovery import release, revisions
+from .._sealing import layer_requirement, share_text, shares_combine
+from .._sealing.sealed_keys import Share
+from .._statements.successors import NewGroup, Successor
 
 
 @dataclass(frozen=True)
@@ -227,7 +208,7 @@ def _reconstruct_share(
     if not share.wrapped:
         return share
     # Imported lazily, because only keys from tokens need it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
+    from .._sealing import wrapped_key_open
 
     session_key = wrapped_key_open.decrypt_session_key(own, keys.wrapping_key)
     return wrapped_key_open.rewrap_for_agent(share, session_key, successor.agent_id, successor.wrapping_certificate)

@@ -11,36 +11,20 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import process_pool
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    RecoveryError,
-    ShareMismatch,
-    SignatureInvalid,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import keys_of_agent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import (
-    handed_shares,
-    new_share_takeover,
-    successions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_takeover as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import IdentifyReply
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import release, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
-    HandedShare,
-    Handover,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import (
-    TakenShare,
-    sign_takeover,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from .._data import process_pool
+from .._errors import FormatError, KeyopsError, RecoveryError, ShareMismatch, SignatureInvalid
+from .._formats import canonical, record
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access import keys_of_agent
+from .._keys.identity import key_id_of_certificate
+from .._membership import handed_shares, new_share_takeover, successions
+from .._protocol import share_takeover as protocol
+from .._protocol.share_transfer import IdentifyReply
+from .._recovery import release, revisions
+from .._statements.handover_statement import HandedShare, Handover
+from .._statements.successors import NewGroup, Successor
+from .._statements.takeover_statement import TakenShare, sign_takeover
+from .._stores.location import KeyLocation
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:

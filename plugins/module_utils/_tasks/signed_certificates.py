@@ -19,40 +19,18 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
-    ca_copy,
-    ca_settings,
-    crl_dates,
-    foreign_csrs,
-    former_keys,
-    former_names,
-    revocation_index,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
-    CertificateAuthority,
-    build_url_extensions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.crl_update import (
-    CrlUpdate,
-    NotesNeeded,
-    require_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    IssuerRefused,
-    KeyopsError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import AnyFlowResult, FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts, personal_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import (
-    NOTES_NEEDED,
-    LateRevocations,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from .._ca import ca_copy, ca_settings, crl_dates, foreign_csrs, former_keys, former_names, revocation_index
+from .._ca.authority import CertificateAuthority, build_url_extensions
+from .._ca.ca_records import Records
+from .._ca.crl_update import CrlUpdate, NotesNeeded, require_notes
+from .._errors import IssuerRefused, KeyopsError, record_missing_library
+from .._host_task import AnyFlowResult, FlowResult, HostTask
+from .._key_access import key_file_facts, personal_keys
+from .._keys import certificate_signing
+from .._protocol import signed_certificates as protocol
+from .._protocol.issuer_types import IssuedRow
+from .._protocol.revocation_notes import NOTES_NEEDED, LateRevocations
+from .._remedies import offer
 
 try:
     from cryptography import x509

@@ -12,9 +12,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, deviations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.deviations import Relabelling
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import token_errors
+from . import calls, deviations
+from .deviations import Relabelling
+from .library import token_errors
 
 
 @dataclass(frozen=True)

@@ -20,16 +20,9 @@ import hmac
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    TokenError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations, objects, signing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
-    describe_error,
-    expose_all_operations,
-    get_error_name,
-)
+from .._errors import TokenError, record_missing_library
+from . import deviations, objects, signing
+from .library import describe_error, expose_all_operations, get_error_name
 
 try:
     from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa

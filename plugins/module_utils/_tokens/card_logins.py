@@ -14,16 +14,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyNotFound,
-    KeyUnreadable,
-    OptionError,
-    TokenAmbiguous,
-    TokenError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, objects, session
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+from .._errors import KeyNotFound, KeyUnreadable, OptionError, TokenAmbiguous, TokenError
+from . import card, objects, session
+from . import library as libraries
+from .uri import TokenUri
 
 _TOKEN_PARTS = ("token", "manufacturer", "model", "serial")
 #: The PIN and the objects of each token that is logged in to, by library path and slot ID.

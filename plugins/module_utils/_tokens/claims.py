@@ -19,11 +19,8 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
-    expose_all_operations,
-    get_error_name,
-)
+from . import deviations
+from .library import expose_all_operations, get_error_name
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, Mechanism, PKCS11Error

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft
+from .._errors import AlgorithmError
+from .key_pairs import CardDraft
 
 
 class FinalDraft(CardDraft):

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import UnsafeTokenRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from .._errors import UnsafeTokenRefused
+from . import probe
+from .objects import TokenObject
 
 
 def require_single_usage(key: TokenObject, usage: str, accepted: Collection[str]) -> None:

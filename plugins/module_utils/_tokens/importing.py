@@ -17,26 +17,13 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmError,
-    KeyUnreadable,
-    TokenError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
-    deviations,
-    objects,
-    templates,
-    unwrapping,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
-    describe_import_error,
-    token_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrapping import NewKey
+from .._algorithms import BY_NAME
+from .._errors import AlgorithmError, KeyUnreadable, TokenError, record_missing_library
+from .._formats import x509_loading
+from . import deviations, objects, templates, unwrapping
+from .library import describe_import_error, token_errors
+from .objects import TokenObject
+from .unwrapping import NewKey
 
 try:
     from cryptography.hazmat.primitives.asymmetric import rsa

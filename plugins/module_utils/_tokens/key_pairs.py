@@ -25,21 +25,11 @@ import re
 from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmError,
-    OptionError,
-    TokenError,
-    TokenMisbehaved,
-    UnsafeTokenRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations, objects, probe, templates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
-    describe_write_error,
-    get_error_name,
-    has_one_cause,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import REMOVED, UNFINISHED, TokenObject
+from .._algorithms import BY_NAME
+from .._errors import AlgorithmError, OptionError, TokenError, TokenMisbehaved, UnsafeTokenRefused
+from . import deviations, objects, probe, templates
+from .library import describe_write_error, get_error_name, has_one_cause
+from .objects import REMOVED, UNFINISHED, TokenObject
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyHandleInvalid, KeyType, ObjectClass, ObjectHandleInvalid, PKCS11Error

@@ -17,7 +17,7 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from .objects import TokenObject
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, KeyType, ObjectClass, PKCS11Error

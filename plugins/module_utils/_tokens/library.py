@@ -20,16 +20,9 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    MissingLibrary,
-    TokenAmbiguous,
-    TokenError,
-    TokenLibraryError,
-    TokenMissing,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import calls, deviations
+from .._errors import FileError, MissingLibrary, TokenAmbiguous, TokenError, TokenLibraryError, TokenMissing
+from .._fs import safe_files
+from . import calls, deviations
 
 # Most hosts have no tokens, so python-pkcs11 is required only when a token is used.
 try:

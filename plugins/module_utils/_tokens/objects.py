@@ -20,14 +20,9 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    HalvesDiffer,
-    KeyUnreadable,
-    TokenError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import claims, deviations
+from .._algorithms import BY_NAME
+from .._errors import HalvesDiffer, KeyUnreadable, TokenError, record_missing_library
+from . import claims, deviations
 
 try:
     from cryptography.hazmat.primitives.asymmetric import ec, rsa

@@ -21,14 +21,11 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import rsa_probe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations, templates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
-    expose_all_operations,
-    get_error_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import UNFINISHED
+from .._errors import record_missing_library
+from .._formats import rsa_probe
+from . import deviations, templates
+from .library import expose_all_operations, get_error_name
+from .objects import UNFINISHED
 
 try:
     from cryptography.hazmat.primitives.asymmetric import ec

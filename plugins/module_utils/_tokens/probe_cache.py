@@ -14,12 +14,12 @@ import os
 from dataclasses import asdict
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe import Finding
+from .._errors import FormatError
+from .._formats import canonical
+from .._fs import safe_files
+from . import probe
+from .library import TokenFacts
+from .probe import Finding
 
 _FORMAT = "keyops-probe/1"
 _FIELDS = {"asked": dict, "findings": list}

@@ -22,16 +22,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError, TokenMisbehaved
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, unwrapping
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.capabilities import Capabilities
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
-    describe_write_error,
-    expose_all_operations,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapper
+from .._errors import TokenError, TokenMisbehaved
+from . import objects, unwrapping
+from .capabilities import Capabilities
+from .key_pairs import Pair
+from .library import describe_write_error, expose_all_operations
+from .objects import TokenObject
+from .wrapping import Wrapper
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import Attribute, PKCS11Error

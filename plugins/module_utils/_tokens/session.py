@@ -14,17 +14,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _logins, _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, TokenError, WrongPin
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
-    TokenFacts,
-    get_token_facts,
-    token_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+from .. import _logins, _platform
+from .._errors import OptionError, TokenError, WrongPin
+from .._fs import safe_files
+from .._remedies import offer
+from . import library as libraries
+from .library import TokenFacts, get_token_facts, token_errors
+from .uri import TokenUri
 
 try:
     import pkcs11

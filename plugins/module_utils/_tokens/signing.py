@@ -10,13 +10,9 @@ import hashlib
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
-    describe_error,
-    expose_all_operations,
-    get_error_name,
-)
+from .._errors import TokenError, record_missing_library
+from . import deviations
+from .library import describe_error, expose_all_operations, get_error_name
 
 try:
     from cryptography.hazmat.primitives.asymmetric.utils import encode_dss_signature

@@ -13,10 +13,10 @@ import contextlib
 from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMisbehaved
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import deviations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import get_error_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from .._errors import TokenMisbehaved
+from . import deviations
+from .library import get_error_name
+from .objects import TokenObject
 
 with contextlib.suppress(ImportError):  # library.load reports that python-pkcs11 is missing.
     from pkcs11 import DEFAULT, Attribute, PKCS11Error

@@ -22,8 +22,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .._algorithms import BY_NAME
+from .._errors import (
     FormatError,
     KeyUnreadable,
     OpenError,
@@ -33,21 +33,11 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     TokenMisbehaved,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
-    key_pairs,
-    leftovers,
-    objects,
-    templates,
-    wrapping,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import (
-    PERHAPS_FULL,
-    describe_write_error,
-    get_error_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from .._formats import times
+from .._remedies import offer
+from . import key_pairs, leftovers, objects, templates, wrapping
+from .library import PERHAPS_FULL, describe_write_error, get_error_name
+from .objects import TokenObject
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm

@@ -15,7 +15,7 @@ import re
 from dataclasses import dataclass
 from urllib.parse import quote, unquote_to_bytes
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
+from .._errors import KeyReferenceError
 
 SCHEME = "pkcs11:"
 

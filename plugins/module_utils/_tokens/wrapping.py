@@ -19,8 +19,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotWrappable, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import get_error_name
+from .._errors import NotWrappable, record_missing_library
+from .library import get_error_name
 
 try:
     from cryptography.hazmat.primitives.serialization import load_der_public_key

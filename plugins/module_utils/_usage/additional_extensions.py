@@ -11,13 +11,9 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
-    ContentOptions,
-    ExtensionOption,
-    PartialContentOptions,
-)
+from .._errors import FormatError, OptionError
+from .._keys import der
+from .._protocol.csr_content import ContentOptions, ExtensionOption, PartialContentOptions
 
 #: RFC 7633: the server promises a stapled OCSP response (must-staple). The features are TLS extension numbers.
 TLS_FEATURE = "1.3.6.1.5.5.7.1.24"

@@ -13,12 +13,8 @@ import contextlib
 import ipaddress
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from .._errors import FormatError, OptionError, record_missing_library
+from .._keys import der
 
 try:
     from cryptography import x509

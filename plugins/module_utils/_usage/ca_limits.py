@@ -11,12 +11,12 @@ from __future__ import annotations
 import ipaddress
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import LimitOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import alternative_names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.additional_extensions import Extension
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.host_names import encode_host_name
+from .._errors import OptionError
+from .._keys import certificate_parts, der
+from .._protocol.csr_content import LimitOptions
+from . import alternative_names
+from .additional_extensions import Extension
+from .host_names import encode_host_name
 
 BASIC_CONSTRAINTS = "2.5.29.19"
 NAME_CONSTRAINTS = "2.5.29.30"

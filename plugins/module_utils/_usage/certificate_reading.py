@@ -20,10 +20,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der, identity, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import KEY_USAGE_BITS
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from .._errors import FormatError
+from .._keys import certificate_parts, der, identity, pem
+from .._keys.usage_attribute import KEY_USAGE_BITS
+from .key_evidence import CertificateFacts
 
 _KEY_USAGE = "2.5.29.15"
 _EXTENDED_KEY_USAGE = "2.5.29.37"

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from .._errors import OptionError
+from .._keys import der
 
 _OID = der.oid("1.2.840.113549.1.9.7")
 _ATTRIBUTES_TAG = 0xA0

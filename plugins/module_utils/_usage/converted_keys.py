@@ -13,11 +13,11 @@ import os
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ssh, untrusted_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
+from .._errors import KeyUnreadable
+from .._keys import curve25519
+from .._keys import file as key_file
+from . import ssh, untrusted_files
+from .key_evidence import Evidence
 
 _MAX_FILES_PER_DIRECTORY = 1000
 

@@ -16,21 +16,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der, identity, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
-    ContentFacts,
-    ContentOptions,
-    LimitOptions,
-    NameOptions,
-    PartialContentOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
+from .. import _algorithms
+from .._errors import FormatError, OptionError, record_missing_library
+from .._keys import certificate_parts, der, identity, pem
+from .._protocol.csr_content import ContentFacts, ContentOptions, LimitOptions, NameOptions, PartialContentOptions
+from . import (
     additional_extensions,
     alternative_names,
     ca_limits,
@@ -40,7 +30,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
     unsigned_csr,
     usages,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.additional_extensions import Extension
+from .additional_extensions import Extension
 
 try:
     from cryptography import x509

@@ -21,20 +21,11 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _predictions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    certificate_reading,
-    directory_walk,
-    embedded,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import (
-    REPAIR_REMEDY,
-    RUN_AS_ROOT_REMEDY,
-    CertificateFacts,
-    UnreadableEvidence,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.untrusted_files import format_path
+from .. import _predictions
+from .._errors import FormatError, OptionError
+from . import certificate_reading, directory_walk, embedded
+from .key_evidence import REPAIR_REMEDY, RUN_AS_ROOT_REMEDY, CertificateFacts, UnreadableEvidence
+from .untrusted_files import format_path
 
 MAX_FILES = 20_000
 _MAX_PROBLEMS = 100
@@ -216,7 +207,7 @@ class _Collector:
 
         if self._old_certificates is None:
             # Imported lazily: only a directory in which keys were rotated needs it.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import old_certificates
+            from . import old_certificates
 
             self._old_certificates = old_certificates.OldCertificates(self._public_keys)
         unrelated: list[bytes] = self._old_certificates.read_unrelated(old_name[1], file.content)
@@ -254,7 +245,7 @@ class _Collector:
                 yield piece
                 continue
             # Imported lazily: few key directories have such a file.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import encrypted_pkcs12
+            from . import encrypted_pkcs12
 
             digest = hashlib.sha256(file.content).hexdigest()
             if digest in self._known_digests:

@@ -24,12 +24,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Union
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.untrusted_files import (
-    MAX_SIZE,
-    format_path,
-    read_remaining,
-)
+from .. import _platform
+from .untrusted_files import MAX_SIZE, format_path, read_remaining
 
 #: The bytes that are read from every file to decide whether to read the rest. Most key files are no larger.
 HEAD_SIZE = 4096

@@ -48,8 +48,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from .. import _algorithms
+from .._errors import (
     AlgorithmError,
     ArchiveRefusal,
     ConvertedKeyRefused,
@@ -70,10 +70,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UsageAlgorithmRefused,
     UsageConflictRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+from .._keys.usage_attribute import CONFLICT, classify_bits
+from .._remedies import offer
+from . import usages
+from .key_evidence import CertificateFacts, Evidence
 
 
 def check_archivable(evidence: Evidence) -> str:

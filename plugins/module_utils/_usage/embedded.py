@@ -20,8 +20,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Union
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
+from .._errors import FormatError
+from .._keys import certificate_parts, der
 
 _LONG_SEQUENCE = rb"\x30(?:\x81.|\x82..|\x83...)"
 _ANY_SEQUENCE = rb"\x30(?:[\x00-\x7f]|\x81.|\x82..|\x83...)"
@@ -208,14 +208,14 @@ def _search_binary(data: bytes) -> Iterator[Piece]:
 
 def _is_truncated_keystore(data: bytes) -> bool:
     # Imported lazily: few key directories have a Java keystore.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import keystore
+    from .._keys.containers import keystore
 
     return not keystore.read(data).is_complete
 
 
 def _is_valid_ber(data: bytes) -> bool:
     # Imported lazily: few key directories have a PKCS#7 file.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber
+    from .._keys import ber
 
     try:
         ber.to_der(data)
@@ -227,7 +227,7 @@ def _is_valid_ber(data: bytes) -> bool:
 def _search_pkcs12(data: bytes) -> Iterator[Piece]:
     """Yield the DER certificates in a PKCS#12 file, and a marker if it is damaged or has encrypted parts."""
     # Imported lazily: few key directories have a PKCS#12 file.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
+    from .._keys.containers import pkcs12
 
     try:
         contents = pkcs12.read(data)

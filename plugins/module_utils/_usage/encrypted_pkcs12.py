@@ -20,9 +20,9 @@ import time
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12
+from .._errors import FormatError
+from .._keys import der
+from .._keys.containers import pkcs12
 
 #: The default of Java's trust stores, and the empty passphrase.
 KNOWN_PASSPHRASES = ("changeit", "")

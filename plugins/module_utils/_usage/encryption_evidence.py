@@ -13,11 +13,11 @@ keeps the key. Two kinds of key carry no usage and still count as signing keys:
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+from .._algorithms import can_only_sign
+from .._keys import certificate_parts
+from .._model import KeyFacts
+from . import usages
+from .key_evidence import CertificateFacts, Evidence
 
 _ENCRYPTION_PURPOSES = (*usages.NONSIGNING_EXTENDED_KEY_USAGES, usages.ANY_EXTENDED_KEY_USAGE)
 _UNKNOWN = "neither the key nor a TLS certificate shows that it is a signing key"

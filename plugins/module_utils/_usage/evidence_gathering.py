@@ -18,22 +18,13 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, Receipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    certificate_reading,
-    directory_certificates,
-    ssh,
-    untrusted_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import (
-    CertificateFacts,
-    Evidence,
-    UnreadableEvidence,
-)
+from .. import _receipts
+from .._errors import StateError
+from .._fs import safe_files
+from .._keys import identity
+from .._model import KeyFacts, Receipt
+from . import certificate_reading, directory_certificates, ssh, untrusted_files
+from .key_evidence import CertificateFacts, Evidence, UnreadableEvidence
 
 
 @dataclass(frozen=True)
@@ -145,7 +136,7 @@ def gather(
 
     if any(subject.facts.algorithm == "x25519" for subject in subjects):
         # Imported lazily: most keys are of other types.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import converted_keys
+        from . import converted_keys
 
         results = converted_keys.add_originals(results, ssh_keys, ssh_paths, problems)
     return GatheredEvidence(tuple(results), receipts, tuple(dict.fromkeys(problems)))
@@ -154,7 +145,7 @@ def gather(
 def _read_exported_digests(state_dir: str, problems: list[str]) -> Iterator[str]:
     """Yield the SHA-256 of every file to which this host has exported a key. Add read errors to ``problems``."""
     # Imported lazily: only needed for a PKCS#12 file whose certificates stay encrypted.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils import _exports
+    from .. import _exports
 
     yield from _exports.read_digests(state_dir, problems)
 

@@ -5,9 +5,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import USAGE_BITS
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import Evidence
+from .. import _algorithms
+from .._keys.usage_attribute import USAGE_BITS
+from .key_evidence import Evidence
 
 
 def find_explicit_usage(evidence: Evidence) -> str | None:

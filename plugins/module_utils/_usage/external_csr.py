@@ -11,14 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME, ML_DSA
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMisbehaved, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    challenge_passwords,
-    csr_profiles,
-    unsigned_csr,
-)
+from .._algorithms import BY_NAME, ML_DSA
+from .._errors import TokenMisbehaved, record_missing_library
+from .._keys import der, pem
+from . import challenge_passwords, csr_profiles, unsigned_csr
 
 try:
     from cryptography.hazmat.primitives.asymmetric import ec

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import challenge_passwords, usages
+from .._keys import identity
+from .._model import KeyFacts
+from . import challenge_passwords, usages
 
 
 @dataclass(frozen=True)

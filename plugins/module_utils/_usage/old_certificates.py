@@ -16,8 +16,8 @@ import binascii
 import re
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519, der, identity
+from .._errors import FormatError
+from .._keys import curve25519, der, identity
 
 _PEM_BLOCK = re.compile(rb"-----BEGIN (CERTIFICATE(?: REQUEST)?)-----\n([A-Za-z0-9+/=\n]+)-----END \1-----\n")
 

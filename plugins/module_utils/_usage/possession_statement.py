@@ -14,16 +14,11 @@ import dataclasses
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    TokenMisbehaved,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr
+from .. import _algorithms
+from .._errors import FormatError, OptionError, TokenMisbehaved, record_missing_library
+from .._formats import x509_loading
+from .._keys import der, identity, pem
+from . import csr_profiles, external_csr
 
 try:
     from cryptography import x509

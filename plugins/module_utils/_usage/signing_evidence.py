@@ -12,14 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DeclaredUsageOnlyRefused,
-    EvidenceNotReadable,
-    UsageConflictRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import USAGE_BITS
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts, Evidence
+from .._errors import DeclaredUsageOnlyRefused, EvidenceNotReadable, UsageConflictRefused
+from .._keys.usage_attribute import USAGE_BITS
+from . import usages
+from .key_evidence import CertificateFacts, Evidence
 
 
 def check(evidence: Evidence, usage: str, name: str) -> None:

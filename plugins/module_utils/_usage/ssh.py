@@ -24,12 +24,12 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import UnreadableEvidence
+from .._errors import FormatError
+from .._fs import safe_files
+from .._keys import identity
+from .._keys.containers import openssh
+from . import untrusted_files
+from .key_evidence import UnreadableEvidence
 
 MAX_SIZE = 1 << 20
 MAX_ACCOUNTS = 20_000

@@ -22,9 +22,9 @@ from dataclasses import dataclass, replace
 from itertools import chain
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import key_id_placeholder
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from .._errors import OptionError, record_missing_library
+from .._formats import key_id_placeholder
+from .._keys import der
 
 try:
     from cryptography import x509

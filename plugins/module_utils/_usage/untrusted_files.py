@@ -14,7 +14,7 @@ import os
 import stat
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
+from .. import _platform
 
 #: Public keys and certificates are far smaller; a bundle of all public CAs has 250 KB.
 MAX_SIZE = 1 << 20

@@ -23,13 +23,9 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import (
-    KEY_USAGE_BITS,
-    USAGE_BITS,
-    classify_bits,
-)
+from .. import _algorithms
+from .._errors import OptionError
+from .._keys.usage_attribute import KEY_USAGE_BITS, USAGE_BITS, classify_bits
 
 SIGNING = frozenset(_algorithms.SIGNING)
 NONSIGNING = frozenset(_algorithms.NONSIGNING)

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ...module_utils._errors import OptionError
+from .variable_scope import VariableScope
 
 VARIABLE = "keyops_policy"
 EMPTY_FILE_WARNING = "the policy is not checked, because its file is empty; restore it"

@@ -56,12 +56,12 @@ from ansible.plugins.action import ActionBase
 from ansible.plugins.loader import action_loader, filter_loader, lookup_loader, test_loader
 from ansible.plugins.lookup import inventory_hostnames
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AnsibleNotKnown, HostError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_output, host_process, sudo_settings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_names import REUSE_PROCESS
+from ...module_utils import _sync_points
+from ...module_utils._errors import AnsibleNotKnown, HostError, OptionError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.common import TaskResult
+from . import host_output, host_process, sudo_settings
+from .variable_names import REUSE_PROCESS
 
 _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
 #: The only member of an option that could not be evaluated.

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
+from ...module_utils._errors import InventoryMistake
 
 VARIABLE = "keyops_serial"
 #: The playbooks that take ``keyops_serial`` set this variable while their role runs in batches.

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import variable_names
+from . import variable_names
 
 #: Without their prefix, the variables for which a blank means "not set" or "none".
 _MAY_BE_BLANK = """

@@ -14,21 +14,15 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
-    controller_paths,
-    fact_names,
-    named_hosts,
-    run_logins,
-    run_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import DeclaredCas, build_address
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import canonical
+from ...module_utils._stores.location import KeyLocation
+from .._items import typed
+from .._items.declarations import Declaration
+from . import controller_paths, fact_names, named_hosts, run_logins, run_notes
+from .ansible_internals import iterate_host_variables
+from .declared_cas import DeclaredCas, build_address
+from .variable_scope import VariableScope
 
 _LISTS = ("keyops_keys", "keyops_people_keys")
 _PUBLIC_SETTINGS = ("host", "key", "certificate", "records", "crl_days", "offline")

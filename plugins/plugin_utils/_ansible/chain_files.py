@@ -13,10 +13,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import role_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, short_form
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from .._items import declarations, short_form
+from .._items.declarations import Declaration
+from . import role_keys
+from .variable_scope import VariableScope
 
 _ISSUER = "keyops_issuer"
 

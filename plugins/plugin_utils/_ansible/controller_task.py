@@ -10,18 +10,18 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotOnOwnMachine
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import OptionsT_co
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, SendStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, ReadGroups
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+from ...module_utils._errors import NotOnOwnMachine
+from ...module_utils._host_task import OptionsT_co
+from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from .._log.task_log import TaskLog
+from .host_connection import HostConnection
+from .host_reply import HostReply, SendStep
+from .hsm_keys import ReadSharedKeys
+from .managed_host import ManagedHost, ReadGroups
 
 if TYPE_CHECKING:  # it imports Ansible, which the agents' CLI lacks
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.chain_files import ChainFiles
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+    from .._items.declarations import Declaration
+    from .chain_files import ChainFiles
 
 
 def _show_nothing(_line: str) -> None:

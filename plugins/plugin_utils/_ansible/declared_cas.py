@@ -13,21 +13,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
-    fact_names,
-    named_hosts,
-    run_logins,
-    run_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    iterate_host_variables,
-    read_host_variables,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import canonical
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from . import fact_names, named_hosts, run_logins, run_notes
+from .ansible_internals import iterate_host_variables, read_host_variables
+from .variable_scope import VariableScope
 
 _LOCAL_CONNECTIONS = ("local", "ansible.builtin.local")
 

@@ -17,13 +17,13 @@ from typing import Any
 
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names, run_logins, run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import CaAddress, build_address
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import canonical
+from ...module_utils._stores.location import KeyLocation
+from . import fact_names, run_logins, run_notes
+from .ansible_internals import iterate_host_variables
+from .declared_cas import CaAddress, build_address
+from .variable_scope import VariableScope
 
 #: A CA, and whether the issuer that names it declares it offline.
 _NamedCa = tuple[CaAddress, bool]

@@ -15,11 +15,8 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import (
-    NOT_SEARCHED,
-    VariableScope,
-)
+from ...module_utils._errors import OptionError
+from .variable_scope import NOT_SEARCHED, VariableScope
 
 VARIABLE = "keyops_disks"
 #: The ``passphrase`` of an item whose credential, of either kind, is left to ``read_credential``.

@@ -16,17 +16,17 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_vaults import HostVaults
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, OptionError
+from ...module_utils._formats import paths
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._remedies import offer
+from ...module_utils._statements.codec import Head
+from .._log import event_log, known_heads
+from .._vault.contract import Vault
+from . import run_notes
+from .ansible_internals import read_host_variables
+from .host_vaults import HostVaults
+from .variable_scope import VariableScope
 
 _EXPECTED = "keyops_expected_heads"
 _KNOWN_LOST = "keyops_known_lost_heads"

@@ -14,14 +14,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import (
-    NOT_SEARCHED,
-    VariableScope,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import Names
+from ...module_utils._errors import OptionError
+from .._items import declarations, unknown_names
+from .._items.declarations import Declaration
+from .._items.unknown_names import Names
+from .variable_scope import NOT_SEARCHED, VariableScope
 
 VARIABLE = "keyops_keys"
 #: Host names and addresses. Never the environment, which may hold secrets.

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables, run_notes
+from . import quoted_variables, run_notes
 
 #: Stands for the hosts of a task with ``run_once``, which fails them all.
 ALL_HOSTS = ""

@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply, SendStep
+from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from .host_reply import HostReply, SendStep
 
 
 class HostConnection:

@@ -17,8 +17,8 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ...module_utils._formats import names
+from ...module_utils._protocol.common import TaskResult
 
 _MAX_WARNINGS = 100
 _MAX_MESSAGE_LENGTH = 20_000

@@ -10,13 +10,10 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    list_matches,
-    split_pattern,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
+from ...module_utils._errors import InventoryMistake
+from ...module_utils._remedies import offer
+from .._vault.suggestion import list_unknown
+from .ansible_internals import list_matches, split_pattern
 
 _PLAIN_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*")
 

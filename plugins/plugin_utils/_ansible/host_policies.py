@@ -9,11 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    evaluate,
-    iterate_host_variables,
-)
+from ...module_utils._errors import PolicyError
+from .ansible_internals import evaluate, iterate_host_variables
 
 _VARIABLE = "keyops_policy"
 

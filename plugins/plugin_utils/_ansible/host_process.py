@@ -23,7 +23,7 @@ import zipfile
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _step_server
+from ...module_utils import _step_server
 
 #: Where the Base64 of the zip file begins in Ansible's script: before ansible-core 2.19, and since.
 _START_OF_CODE = re.compile(rb"\n(?:    ZIPDATA = |zip_data=)'")

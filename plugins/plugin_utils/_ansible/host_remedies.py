@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _remedies
+from ...module_utils import _remedies
 
 _NAME = re.compile("[a-z_]+")
 #: Each text costs a search of the result, so a host cannot make the controller's work grow without a limit.

@@ -11,9 +11,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Generic, Protocol
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from ...module_utils._errors import FormatError, KeyopsError
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 
 
 class HostFailed(KeyopsError):

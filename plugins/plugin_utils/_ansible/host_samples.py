@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Hashable, Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins
+from . import duty_logins
 
 #: The variable in which a playbook has the samples.
 VARIABLE = "__keyops_samples"

@@ -15,19 +15,11 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
-    duty_logins,
-    host_samples,
-    named_hosts,
-    run_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    evaluate,
-    read_host_variables,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import locate_server
+from ...module_utils._errors import OptionError
+from .._vault.servers.server_options import locate_server
+from . import duty_logins, host_samples, named_hosts, run_notes
+from .ansible_internals import evaluate, read_host_variables
+from .variable_scope import VariableScope
 
 #: The variable that names the host whose vault the playbooks on the controller use.
 SELECTOR = "keyops_vault_of"

@@ -14,15 +14,12 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, RecoveryGroupError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import get_lost_agents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_samples, run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    iterate_host_variables,
-    read_host_variables,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ...module_utils._errors import OptionError, RecoveryGroupError
+from ...module_utils._remedies import offer
+from ...module_utils._sealing.groups import get_lost_agents
+from . import host_samples, run_notes
+from .ansible_internals import iterate_host_variables, read_host_variables
+from .variable_scope import VariableScope
 
 _VARIABLE = "keyops_recovery_groups"
 

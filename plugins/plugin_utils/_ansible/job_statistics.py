@@ -19,12 +19,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.rotation_statistics import (
-    RotatedKey,
-    read_disk_outcomes,
-    read_rotated_keys,
-)
+from ...module_utils._errors import KeyLost
+from .rotation_statistics import RotatedKey, read_disk_outcomes, read_rotated_keys
 
 FORMAT = "keyops-job-statistics/1"
 ARCHIVE = "keyops.lifecycle.key_archive"

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.common import TaskResult
 
 _LISTS = ("warnings", "diff", "remedies")
 

@@ -36,14 +36,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 from ansible import constants as C
 from ansible.errors import AnsibleConnectionFailure
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import (
-    _masking,
-    _mistaken_secrets,
-    _options,
-    _remedies,
-    _supported,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ...module_utils import _masking, _mistaken_secrets, _options, _remedies, _supported
+from ...module_utils._errors import (
     DigestMismatch,
     FormatError,
     KeyopsError,
@@ -52,11 +46,16 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultError,
     require_libraries,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import extended_attributes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import compute_result_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+from ...module_utils._fs import extended_attributes
+from ...module_utils._key_access.key_files import read_private_key
+from ...module_utils._module import compute_result_digest
+from ...module_utils._protocol.common import ArgumentSpec, TaskResult
+from .._items import unknown_names
+from .._items.declarations import Declaration
+from .._vault.contract import Vault
+from .._vault.named import rename_option_in_errors
+from .._vault.open import build_creation_warning, find_path_to_create, open_vault
+from . import (
     advisory_policy,
     batch_sizes,
     blank_variables,
@@ -76,36 +75,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
     vault_remedies,
     worker_imports,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    LATE_IMPORTS,
-    ModuleRunner,
-    require_evaluated,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_issuers import DeclaredIssuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.disk_variable import DiskVariable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.guards import Guards
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    AnyHostReply,
-    HostFailed,
-    HostReply,
-    SendStep,
-    add_warnings,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_vaults import SELECTOR, HostVaults
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import rename_option_in_errors
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import (
-    build_creation_warning,
-    find_path_to_create,
-    open_vault,
-)
+from .ansible_internals import LATE_IMPORTS, ModuleRunner, require_evaluated
+from .controller_task import ControllerTask
+from .declared_issuers import DeclaredIssuers
+from .disk_variable import DiskVariable
+from .guards import Guards
+from .host_reply import AnyHostReply, HostFailed, HostReply, SendStep, add_warnings
+from .host_vaults import SELECTOR, HostVaults
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.chain_files import ChainFiles
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+    from .._items.declarations import Declaration
+    from .chain_files import ChainFiles
 
 #: What a call raises if its host does not answer.
 HostUnreachable = AnsibleConnectionFailure
@@ -380,19 +360,19 @@ class LifecycleAction(ModuleRunner):
 
     def _read_inventory_groups(self, is_required: bool) -> list[Mapping[str, Any]]:
         # Not at the top: it loads the code for agents' certificates, and few runs remove a key.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import inventory_groups
+        from . import inventory_groups
 
         return inventory_groups.read(self._templar, self._variables, is_required)
 
     def _find_chain_files(self, host: str) -> ChainFiles:
         # Not at the top: the schema of keyops_keys is slow to load, and only a recovery needs it here.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import chain_files
+        from . import chain_files
 
         return chain_files.find(self._templar, self._variables, host)
 
     def _list_declared_keys(self, options: Collection[str]) -> list[Declaration]:
         # Not at the top, for the same reason.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import role_keys
+        from . import role_keys
 
         return role_keys.list_items(self._templar, self._variables, options)
 

@@ -10,11 +10,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import ReplyT, RequestT, RowT, Step
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from .._log.task_log import TaskLog
+from .host_connection import HostConnection
+from .host_reply import HostReply
+from .hsm_keys import ReadSharedKeys
 
 ItemT = TypeVar("ItemT")
 #: Returns the recovery groups of all hosts. The argument is whether the caller has no others (inventory_groups.py).

@@ -13,10 +13,10 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Generic, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import RowT
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
+from ...module_utils import _errors
+from ...module_utils._protocol.common import Diff, ErrorRow, TaskResult
+from ...module_utils._protocol.step import RowT
+from .host_reply import HostFailed, HostReply
 
 OutcomeT = TypeVar("OutcomeT", bound="Outcome[Any]")
 ErrorClasses = tuple[type[_errors.KeyopsError], ...]

@@ -10,8 +10,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import joined_results, vault_selection
+from ...module_utils._protocol.common import TaskResult
+from . import joined_results, vault_selection
 
 #: Takes the place of the function ``run`` in a module's entry file.
 Entry = Callable[[Any], TaskResult]

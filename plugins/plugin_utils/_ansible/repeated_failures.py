@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
+from ...module_utils._protocol.common import TaskResult
+from . import quoted_variables
 
 _NO_MESSAGE = "See the error above."
 

@@ -15,18 +15,11 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
-    host_patterns,
-    named_hosts,
-    variable_names,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
-    list_matches,
-    split_pattern,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
+from ...module_utils._errors import InventoryMistake
+from ...module_utils._remedies import offer
+from .._vault.suggestion import list_unknown
+from . import host_patterns, named_hosts, variable_names
+from .ansible_internals import list_matches, split_pattern
 
 _CONTROLLER = "localhost"
 _DEFAULT_PATTERN = "all:!localhost"

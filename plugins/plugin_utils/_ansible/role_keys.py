@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
+from .._items import declarations
+from .variable_scope import VariableScope
 
 #: Only the roles define it.
 VARIABLE = "__keyops_keys"

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import times
 
 _REPLACED = ("rotated", "renewed")
 _UNFINISHED = ("waiting", "failed")

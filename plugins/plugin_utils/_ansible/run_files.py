@@ -14,10 +14,10 @@ import json
 import os
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._logins import compute_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
+from ...module_utils._errors import StateError
+from ...module_utils._logins import compute_digest
+from ...module_utils._remedies import offer
+from . import run_logins
 
 
 def write(name: str, value: object) -> None:

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import canonical
+from ...module_utils._statements.codec import Head
+from .._vault.contract import Vault
+from . import run_notes
 
 _TOPIC = "log heads"
 

@@ -26,16 +26,16 @@ import tempfile
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyReferenceError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._logins import compute_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.logins import Scope, Verdict
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
+from ...module_utils import _sync_points
+from ...module_utils._errors import FormatError, KeyReferenceError
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._logins import compute_digest
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.logins import Scope, Verdict
+from ...module_utils._stores.location import KeyLocation
+from ...module_utils._tokens import uri
+from .host_reply import explain_malformed_reply
+from .hsm_keys import SharedKey
 
 _MAX_VERDICTS = 1000
 

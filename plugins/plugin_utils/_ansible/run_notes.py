@@ -14,8 +14,8 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
+from ...module_utils._formats import canonical
+from . import run_logins
 
 
 def add(topic: str, text: str) -> None:

@@ -16,16 +16,16 @@ from typing import Any
 
 from ansible import constants as C
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_locks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import fact_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import iterate_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey, read_item
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+from ...module_utils._errors import OptionError, TokenError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._fs import file_locks
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._log import known_heads
+from . import fact_names
+from .ansible_internals import iterate_host_variables
+from .hsm_keys import SharedKey, read_item
+from .variable_scope import VariableScope
 
 #: In seconds. A task may have to wait for those of all other forks.
 _TIMEOUT = 3600.0

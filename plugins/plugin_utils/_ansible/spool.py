@@ -22,8 +22,8 @@ import secrets
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
+from ...module_utils._errors import FileError
+from ...module_utils._protocol.common import TaskResult
 
 _ID = "spool_id"
 _ID_FORM = re.compile("[0-9a-f]{32}")

@@ -11,11 +11,11 @@ from typing import Any
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.errors import UnsupportedError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _mistaken_secrets, _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed
+from ...module_utils import _masking, _mistaken_secrets, _options
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol.common import ArgumentSpec
+from .._items import typed
+from . import duty_logins
 
 
 def read(spec: ArgumentSpec, given: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:

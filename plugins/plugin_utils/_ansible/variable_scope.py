@@ -16,8 +16,8 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
+from ...module_utils._errors import OptionError
+from ...module_utils._masking import format_option_name
 
 #: Large variables in which the user writes no template.
 NOT_SEARCHED = frozenset(("ansible_facts", "groups", "hostvars", "vars"))

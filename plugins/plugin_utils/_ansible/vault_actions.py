@@ -9,10 +9,10 @@ from __future__ import annotations
 import os
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
+from ...module_utils._errors import OptionError
+from .._vault.servers.server import Server
+from .._vault.servers.server_options import read_server_options
+from .lifecycle_action import LifecycleAction
 
 
 class VaultServerAction(LifecycleAction):

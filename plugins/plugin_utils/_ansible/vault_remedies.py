@@ -15,9 +15,9 @@ import shlex
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_vaults import SELECTOR, HostVaults
+from ...module_utils._protocol.common import TaskResult
+from .host_reply import add_warnings
+from .host_vaults import SELECTOR, HostVaults
 
 #: The playbooks that remedies name, and that use the vault of localhost.
 _PLAYBOOKS = ("agents", "compromise", "decide", "deposit", "hold", "merge", "protect", "status", "verify_log")

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, host_vaults, named_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._errors import OptionError
+from .._vault.suggestion import suggest
+from . import duty_logins, host_vaults, named_hosts
+from .ansible_internals import read_host_variables
+from .variable_scope import VariableScope
 
 
 def find(templar: Any, variables: dict[str, Any], duty: str, hosts: Iterable[str] = ()) -> object:

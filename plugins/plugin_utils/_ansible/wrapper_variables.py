@@ -18,8 +18,8 @@ from typing import Any
 
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import list_vars_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_names import PREFIX
+from .ansible_internals import list_vars_files
+from .variable_names import PREFIX
 
 _IMPORTS = ("import_playbook", "ansible.builtin.import_playbook", "ansible.legacy.import_playbook")
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)

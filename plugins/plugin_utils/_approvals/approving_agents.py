@@ -14,15 +14,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import UsedKeyRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._formats.record import RecordedGroup
+from ...module_utils._protocol import key_recovery
+from ...module_utils._protocol.approvals import UsedKeyRow
+from .._ledger import current_revisions, records
+from .._vault.contract import Vault
+from .vault_contents import VaultContents
 
 _RECOVERED_KEY_FIELDS = {"key_id": str, "record": int, "group": str, "agents": list, "agent_ids": list}
 

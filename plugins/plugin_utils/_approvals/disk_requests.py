@@ -17,17 +17,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_mode
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import destroyed_archives, records, slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._disks import locations
+from ...module_utils._errors import ObjectNotFound, OptionError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._formats.record import Record
+from ...module_utils._key_access.key_files import read_mode
+from ...module_utils._protocol import key_recovery
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._ledger import destroyed_archives, records, slot_notes
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest
 
 #: An optional host, and a UUID as the status, crypttab, udev or the boot prompt shows it.
 _VOLUME = re.compile(

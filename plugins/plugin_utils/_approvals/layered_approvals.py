@@ -16,15 +16,15 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import MissingLibrary, OpenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import RelayedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import PostQuantumKeyPair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import MissingLibrary, OpenError
+from ...module_utils._formats import canonical
+from ...module_utils._protocol.approvals import RelayedKey
+from ...module_utils._protocol.recovery_request import PostQuantumKeyPair
+from ...module_utils._sealing import layer_requirement
+from ...module_utils._statements.approval_statement import Approval
+from .._ledger import records, stored_shares
+from .._ledger.records import RevisionsByKey
+from .._vault.contract import Vault
 
 
 def generate_request_key(vault: Vault, revisions: RevisionsByKey) -> tuple[PostQuantumKeyPair | None, list[str]]:
@@ -51,7 +51,7 @@ def generate_request_key(vault: Vault, revisions: RevisionsByKey) -> tuple[PostQ
         return None, []
 
     # Imported here, because the post-quantum modules take about 30 ms to load and many archives have no layers.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+    from ...module_utils._sealing import post_quantum_keys
 
     try:
         key = post_quantum_keys.generate("ml-kem-1024")
@@ -89,10 +89,7 @@ def decrypt_layers(keys: Mapping[str, RelayedKey], encrypted_key: bytes, secret:
     # Imported here, because the post-quantum modules take about 30 ms to load and many archives have no layers.
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
-        post_quantum_keys,
-        post_quantum_layer_open,
-    )
+    from ...module_utils._sealing import post_quantum_keys, post_quantum_layer_open
 
     nonce = encrypted_key[:12]
     ciphertext = encrypted_key[12:]

@@ -9,14 +9,10 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.lost_key_info import (
-    LostRow,
-    PendingRequest,
-    Row,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._protocol.lost_key_info import LostRow, PendingRequest, Row
+from ...module_utils._stores.location import KeyLocation
+from .._vault.contract import Vault
+from . import stored_requests
 
 
 @dataclass(frozen=True)

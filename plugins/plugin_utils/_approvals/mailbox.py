@@ -15,25 +15,13 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    RecoveryError,
-    VaultForbidden,
-    VaultUnavailable,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import LetterRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
-    DONE,
-    STEPS,
-    Letter,
-    LetterAnswer,
-    Mailbox,
-    verify_answer,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, RecoveryError, VaultForbidden, VaultUnavailable
+from ...module_utils._formats import canonical, paths
+from ...module_utils._protocol.archive_status import LetterRow
+from ...module_utils._remedies import offer
+from ...module_utils._statements.letter_statement import DONE, STEPS, Letter, LetterAnswer, Mailbox, verify_answer
+from .._vault import numbered
+from .._vault.contract import Vault
 
 
 class LetterFacts(TypedDict):

@@ -13,19 +13,14 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    ObjectNotFound,
-    QuorumNotReached,
-    RecoveryError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, ObjectNotFound, QuorumNotReached, RecoveryError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._remedies import offer
+from .._ansible.host_reply import HostFailed
+from .._ledger import records
+from .._ledger.records import RevisionsByKey
+from .._vault.contract import Vault
+from . import stored_requests
 
 
 @contextlib.contextmanager

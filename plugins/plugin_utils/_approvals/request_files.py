@@ -18,18 +18,18 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import AgentFiles
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, current_revisions, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import carried
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CachingVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, KeyopsError, OptionError
+from ...module_utils._formats import canonical, paths
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._formats.record import Record
+from ...module_utils._fs import safe_files
+from ...module_utils._protocol.recovery_request import AgentFiles
+from .._ledger import alarms, current_revisions, records
+from .._log import event_log
+from .._vault import carried
+from .._vault.carried import CachingVault
+from .._vault.contract import Vault
+from . import vault_contents
 
 #: Signed approvals, by key ID and agent ID.
 _Approvals = dict[tuple[str, str], list[bytes]]

@@ -9,22 +9,16 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    BannedRefused,
-    FormatError,
-    HostRefused,
-    ObjectNotFound,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement as requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
+from ...module_utils._errors import BannedRefused, FormatError, HostRefused, ObjectNotFound, VaultForbidden
+from ...module_utils._formats import paths
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._remedies import offer
+from ...module_utils._statements import request_statement as requests
+from ...module_utils._statements.request_statement import RecoveryRequest
+from .._ledger import standing
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest_stored
 
 
 def read_verified(vault: Vault, request_id: str) -> RecoveryRequest:

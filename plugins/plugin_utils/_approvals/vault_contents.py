@@ -9,22 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import RelayedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    current_revisions,
-    decisions,
-    destroyed_archives,
-    freeze_standing,
-    records,
-    stored_shares,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey, ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, VaultForbidden
+from ...module_utils._formats import canonical, paths, record
+from ...module_utils._formats.record import Record
+from ...module_utils._protocol.agent_keys import RecordsAndShares
+from ...module_utils._protocol.approvals import RelayedKey
+from .._ledger import current_revisions, decisions, destroyed_archives, freeze_standing, records, stored_shares
+from .._ledger.records import RevisionsByKey, ValidRevisions
+from .._vault.contract import Vault
+from . import stored_requests
 
 #: How many approvals of one agent are read per key and recovery request. A later one replaces an invalid earlier one.
 MAX_APPROVALS = 16

@@ -11,15 +11,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, records, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import age_locations
+from ...module_utils._formats.record import Record
+from ...module_utils._keys.containers import age
+from ...module_utils._protocol.key_recovery import KeyItem
+from ...module_utils._stores.location import AGE, KeyLocation
+from .._ledger import location_notes, records, standing
+from .._log import rotation_events
+from .._vault.contract import Vault
+from .archive_decisions import ArchiveDecision
 
 
 def list_recipients(

@@ -37,30 +37,23 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_sign, is_kem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ArchiveRefusal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import (
-    check_against_vault,
-    check_declared_usage,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import layered_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_origins import was_generated_in_memory
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import destroyed_archives, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RecordProblem
+from ...module_utils import _errors
+from ...module_utils._algorithms import can_only_sign, is_kem
+from ...module_utils._archiving import presealed_keys
+from ...module_utils._disks.locations import is_disk
+from ...module_utils._errors import ArchiveRefusal
+from ...module_utils._formats.record import Record, RecordedAgent, RecordedGroup
+from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.key_archive import FactsRow
+from ...module_utils._remedies import offer
+from ...module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
+from ...module_utils._usage.eligibility import check_against_vault, check_declared_usage
+from .._ledger import destroyed_archives, records
+from .._ledger.records import RecordProblem
+from . import layered_archives
+from .key_origins import was_generated_in_memory
+from .keys_in_vault import KeysInVault
 
 #: The class names of the refusals which show that a key signs, or may sign.
 SIGNING_REFUSALS = frozenset(

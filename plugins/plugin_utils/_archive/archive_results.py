@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
+from ...module_utils._formats.record import Record
+from ...module_utils._protocol.common import Diff, TaskResult
+from ...module_utils._protocol.key_archive import Row
+from ...module_utils._remedies import offer
+from .._ansible.outcomes import Failure, Outcome
+from .archive_decisions import ArchiveDecision
 
 #: The maximum number of keys that a warning names.
 _MAX_NAMED_KEYS = 5

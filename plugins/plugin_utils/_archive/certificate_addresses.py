@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
+from ...module_utils._formats.record import Record
+from .._certificates import email_addresses
 
 
 def collect(revisions: Sequence[Record]) -> set[str]:

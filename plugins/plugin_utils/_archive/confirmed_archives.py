@@ -14,14 +14,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, records, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._formats import canonical, paths
+from ...module_utils._formats.record import Record
+from ...module_utils._keys import der
+from ...module_utils._recovery import revisions
+from ...module_utils._sealing import cms_parts
+from .._ledger import freeze_standing, records, stored_shares
+from .._vault.contract import Vault
 
 
 @dataclass(frozen=True)
@@ -115,7 +115,7 @@ def _has_intact_objects(revision: Record, objects: Mapping[str, bytes]) -> bool:
 def _has_post_quantum_layer(content: bytes) -> bool:
     """Return whether this is a share inside a post-quantum encryption layer, which only its agent can inspect."""
     # Imported here, because the post-quantum modules take about 30 ms to load, and most shares have no such layer.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer_open
+    from ...module_utils._sealing import post_quantum_layer_open
 
     return post_quantum_layer_open.has_layer(content)
 

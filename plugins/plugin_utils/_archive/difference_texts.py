@@ -10,13 +10,13 @@ import json
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Cause, Difference
+from ...module_utils._formats import age_locations
+from ...module_utils._formats.record import Record
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._ledger.commands import format_command
+from .._ledger.differences import Cause, Difference
+from . import lost_keys
 
 
 class Explanation(NamedTuple):

@@ -20,17 +20,17 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, location_notes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import KeyLost
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._formats.record import Record
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.managed_host import ManagedHost
+from .._ledger import holdings, location_notes, records
+from .._ledger.commands import format_command
+from .._log import event_log
+from .._vault.contract import Vault
+from . import lost_keys
 
 
 @dataclass(frozen=True)

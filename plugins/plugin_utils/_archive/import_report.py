@@ -19,18 +19,14 @@ import tempfile
 from collections.abc import Iterable, Iterator
 from typing import IO, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    OptionError,
-    PostQuantumLayerRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import csv_tables
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import SIGNING_REFUSALS
+from ...module_utils._errors import FileError, OptionError, PostQuantumLayerRefused
+from ...module_utils._formats import csv_tables
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._fs import safe_files
+from ...module_utils._fs.draft_files import NewFile
+from ...module_utils._protocol.common import ErrorRow, TaskResult
+from ...module_utils._remedies import offer
+from .archive_decisions import SIGNING_REFUSALS
 
 _COLUMNS = ("file", "line", "state", "owner", "key_id", "algorithm", "subject", "not_after", "error_class", "reason")
 #: Matches the beginning of a report, even after a spreadsheet has saved it again.

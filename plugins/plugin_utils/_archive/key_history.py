@@ -15,21 +15,18 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses, short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, owner_spellings, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import (
-    format_owner_option,
-    format_variable,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_names import Owner
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._errors import ObjectNotFound, OptionError
+from ...module_utils._formats.names import join_first
+from ...module_utils._formats.record import Record
+from ...module_utils._remedies import offer
+from .._certificates import email_addresses
+from .._ledger import owner_names, owner_spellings, records
+from .._ledger.commands import format_owner_option, format_variable
+from .._ledger.owner_names import Owner
+from .._ledger.records import RevisionsByKey
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest
+from . import certificate_addresses, short_ids
 
 #: The number of keys whose records are read at once.
 _KEYS_PER_BATCH = 500

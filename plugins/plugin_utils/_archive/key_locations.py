@@ -9,8 +9,8 @@ import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, SIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ...module_utils._algorithms import NONSIGNING, SIGNING
+from .._items.declarations import Declaration
 
 #: The options that an item of ``other_keys`` has in common with a declared key.
 _OPTIONS = ("key", "passphrase", "certificate", "rotation_dir")

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ...module_utils._formats.record import Record
+from ...module_utils._stores.location import KeyLocation
 
 
 def was_generated_in_memory(revisions: Iterable[Record]) -> bool:

@@ -10,11 +10,11 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import TypedDict, final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HandoverIncomplete
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import HandoverIncomplete
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.common import TaskResult
+from .._ledger import records
+from .._vault.contract import Vault
 
 #: The maximum number of keys that a summary names.
 _MAX_NAMED_KEYS = 10

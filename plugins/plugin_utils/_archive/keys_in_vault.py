@@ -10,15 +10,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    destroyed_archives,
-    freeze_standing,
-    prefetching,
-    records,
-    signing_register,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats.record import Record
+from .._ledger import destroyed_archives, freeze_standing, prefetching, records, signing_register
+from .._vault.contract import Vault
 
 
 @dataclass(frozen=True)

@@ -12,22 +12,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    VaultForbidden,
-    VaultMoved,
-    VaultReadOnly,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import SigningKeyFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    records,
-    signing_conflicts,
-    signing_register,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import AlgorithmUnavailable, VaultForbidden, VaultMoved, VaultReadOnly
+from ...module_utils._formats import canonical, times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.key_archive import SigningKeyFacts
+from .._ansible.managed_host import ManagedHost
+from .._ledger import records, signing_conflicts, signing_register
+from .._vault.contract import Vault
 
 
 def select_unknown(vault: Vault, keys: Iterable[SigningKeyFacts]) -> list[SigningKeyFacts]:

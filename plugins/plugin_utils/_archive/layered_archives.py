@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PostQuantumLayerRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
+from ...module_utils._errors import PostQuantumLayerRefused
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._sealing.sealed_keys import RecoveryGroup
 
 
 def find_refusal(groups: Iterable[RecoveryGroup], layered_ids: Collection[str]) -> ErrorRow | None:
@@ -20,7 +20,7 @@ def find_refusal(groups: Iterable[RecoveryGroup], layered_ids: Collection[str]) 
         layered_ids: The agents to whose shares this controller adds the layer.
     """
     # Imported here, because it loads the agents' statements, which archiving does not otherwise need.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
+    from ...module_utils._sealing import layer_requirement
 
     try:
         layer_requirement.check_library()

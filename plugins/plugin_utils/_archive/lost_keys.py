@@ -19,39 +19,21 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TypedDict, final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyLost,
-    OptionError,
-    StateError,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    AnyHostReply,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, OutcomeT
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    holdings,
-    location_notes,
-    records,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import (
-    format_command,
-    format_variable,
-    is_plain,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, KeyLost, OptionError, StateError, VaultForbidden
+from ...module_utils._formats import age_locations
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._formats.record import Record
+from ...module_utils._remedies import offer
+from ...module_utils._stores import spellings
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.host_reply import AnyHostReply, explain_malformed_reply
+from .._ansible.managed_host import ManagedHost
+from .._ansible.outcomes import Failure, OutcomeT
+from .._ledger import holdings, location_notes, records, standing
+from .._ledger.commands import format_command, format_variable, is_plain
+from .._ledger.records import ValidRevisions
+from .._log import known_heads
+from .._vault.contract import Vault
 
 FORBIDDEN_WARNING = (
     "this credential may not note in the vault where keys belong, so finding lost keys takes longer: run the "

@@ -9,39 +9,20 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.keys_to_archive import is_only_a_copy
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DigestMismatch, RecordMismatch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import (
-    canonical,
-    paths,
-    record,
-    times,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
-    FactsRow,
-    KeyItem,
-    RelayedKey,
-    RelayedReceipt,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import (
-    RecoveryGroup,
-    SealedGroup,
-    SealedKey,
-    SealedShare,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_register import SigningKey
+from ...module_utils._archiving.keys_to_archive import is_only_a_copy
+from ...module_utils._errors import DigestMismatch, RecordMismatch
+from ...module_utils._formats import canonical, paths, record, times
+from ...module_utils._formats.record import Record, RecordedAgent, RecordedGroup
+from ...module_utils._keys import possession
+from ...module_utils._model import KeyFacts
+from ...module_utils._protocol.key_archive import FactsRow, KeyItem, RelayedKey, RelayedReceipt
+from ...module_utils._recovery import revisions
+from ...module_utils._sealing.sealed_keys import RecoveryGroup, SealedGroup, SealedKey, SealedShare
+from ...module_utils._statements.codec import Head
+from ...module_utils._stores.location import KeyLocation
+from .._ledger import location_notes
+from .._ledger.signing_register import SigningKey
+from .archive_decisions import ArchiveDecision
 
 
 def read_sealed_keys(

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
+from ...module_utils import _options
+from ...module_utils._formats import times
+from ...module_utils._formats.record import Record
+from ...module_utils._protocol.common import Presealing
+from ...module_utils._sealing.groups import parse_groups
+from .._ansible import validation
 
 
 def build(groups: Sequence[Any] | None, owners: Mapping[str, str]) -> Presealing | None:

@@ -9,11 +9,11 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import expected_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._key_recovery import expected_locations
+from ...module_utils._stores import spellings
+from .._ledger import location_notes
+from .._vault.contract import Vault
 
 
 def record_moves(vault: Vault, host: str, destinations: Mapping[str, str], declared: Sequence[str]) -> None:

@@ -8,15 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import archive_results, new_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    alarms,
-    signing_conflicts,
-    signing_register,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._ledger import alarms, signing_conflicts, signing_register
+from .._log.task_log import TaskLog
+from .._vault.contract import Vault
+from . import archive_results, new_archives
+from .archive_decisions import ArchiveDecision
 
 
 def log_refusals(vault: Vault, log: TaskLog, refused: Sequence[ArchiveDecision], detail: str) -> None:

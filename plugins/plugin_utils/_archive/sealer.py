@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
+from ...module_utils._protocol import key_archive as protocol
+from .._ansible.host_connection import HostConnection
 
 
 class Sealer:

@@ -14,17 +14,13 @@ import datetime
 import re
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    ObjectNotFound,
-    OptionError,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import ObjectNotFound, OptionError, VaultForbidden
+from ...module_utils._formats import paths, times
+from ...module_utils._formats.record import check_id
+from ...module_utils._remedies import offer
+from ...module_utils._statements import event_statement
+from .._log import event_log
+from .._vault.contract import Vault
 
 _SHORT_ID = re.compile(r"([0-9a-f]{8,63})(?:\.\.\.|\u2026)?")
 _FULL_ID = re.compile(r"[0-9a-f]{64}")

@@ -21,29 +21,21 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options, _sync_points, _vault_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, WrongVault
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, paths, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_match import (
-    MATCH_VAULT,
-    MatchRequest,
-    WrappedStep,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._vault_match import identify_location
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    AnyHostReply,
-    SendStep,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, prefetching
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ...module_utils import _options, _sync_points, _vault_match
+from ...module_utils._errors import FormatError, WrongVault
+from ...module_utils._formats import age_locations, paths, record
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.vault_match import MATCH_VAULT, MatchRequest, WrappedStep
+from ...module_utils._remedies import offer
+from ...module_utils._statements.codec import Head
+from ...module_utils._vault_match import identify_location
+from .._ansible.host_reply import AnyHostReply, SendStep, explain_malformed_reply
+from .._ledger import location_notes, prefetching
+from .._ledger.commands import format_command
+from .._log import acceptances, event_log, known_heads
+from .._vault.contract import Vault
+from .._vault.open import EmptyVault
 
 #: The maximum number of revisions of the sampled key that the host compares with its receipt.
 _MAX_SAMPLED_REVISIONS = 16

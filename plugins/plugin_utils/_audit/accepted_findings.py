@@ -18,10 +18,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import AcceptedItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol.fleet_audit import AcceptedItem
+from . import finding_kinds
+from .fleet_facts import Finding
 
 _MAX_DURATION = datetime.timedelta(days=366)
 #: The wildcard characters in a location pattern.

@@ -13,20 +13,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    AuditTime,
-    Finding,
-    ObservedVault,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import agent_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, read_not_after
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import UNPROVEN, Route
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import times
+from ...module_utils._formats.record import Record
+from ...module_utils._keys import pem
+from ...module_utils._keys.identity import key_id_of_certificate
+from .._ledger import agent_standing
+from .._membership.roster import Agent, read_not_after
+from .._status.assessment import UNPROVEN, Route
+from . import finding_kinds
+from .fleet_facts import AuditTime, Finding, ObservedVault
 
 #: The purpose of each certificate of an agent, by the member that contains it.
 _PURPOSE_BY_MEMBER = {

@@ -10,14 +10,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
-    FIPS_BYPASSED,
-    PREDECESSOR,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
+from ...module_utils._formats.names import join_first
+from ...module_utils._keys import curve25519
+from ...module_utils._protocol.private_key_info import FIPS_BYPASSED, PREDECESSOR
+from ...module_utils._stores.location import KeyLocation
+from .._host_survey.survey import HostSurvey, ObservedCertificate, ObservedKey
+from .._policy.policy_rules import Policy
+from . import (
     agent_findings,
     archive_findings,
     declared_usage,
@@ -32,33 +31,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     unresolved_findings,
     weak_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import (
-    ARCHIVED_KEY_SIGNS,
-    FIPS_MODE_BYPASSED,
-    KEY_BANNED,
-    KEY_OF_DEPARTED_OWNER,
-    KEY_RETURNED,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    AuditTime,
-    Finding,
-    ObservedVault,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import (
-    Evidence,
-    TrustStore,
-    attribute_to_converted_key,
-    build_ssh_evidence,
-    find_evidence,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner, RenewalSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    HostSurvey,
-    ObservedCertificate,
-    ObservedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+from .declared_usage import Usage
+from .finding_kinds import ARCHIVED_KEY_SIGNS, FIPS_MODE_BYPASSED, KEY_BANNED, KEY_OF_DEPARTED_OWNER, KEY_RETURNED
+from .fleet_facts import AuditTime, Finding, ObservedVault
+from .proof_of_signing import Evidence, TrustStore, attribute_to_converted_key, build_ssh_evidence, find_evidence
+from .renewal_plans import Planner, RenewalSettings
 
 
 @dataclass(frozen=True)

@@ -10,25 +10,16 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    AuditTime,
-    Finding,
-    ObservedVault,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_not_after
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
-    APPROVED_FOR_DESTRUCTION,
-    CURRENT,
-    NO_QUORUM,
-    UNUSABLE,
-)
+from ...module_utils._algorithms import is_kem
+from ...module_utils._formats import periods, times
+from ...module_utils._formats.record import Record
+from .._membership.roster import read_not_after
+from .._policy import policy_evaluation
+from .._policy.policy_rules import Policy
+from .._status import explanations
+from .._status.assessment import APPROVED_FOR_DESTRUCTION, CURRENT, NO_QUORUM, UNUSABLE
+from . import finding_kinds
+from .fleet_facts import AuditTime, Finding, ObservedVault
 
 
 def find_past_retention(

@@ -16,30 +16,18 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, periods, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
-    accepted_findings,
-    finding_kinds,
-    fleet_assets,
-    key_findings,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.accepted_findings import (
-    Acceptance,
-    AcceptanceMatch,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.all_findings import AuditSettings, Evaluation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    HostSurvey,
-    ObservedCertificate,
-    ObservedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Rule
+from ...module_utils._formats import names, periods, times
+from ...module_utils._protocol import fleet_audit as protocol
+from ...module_utils._protocol.private_key_info import IN_CONFIGURATION
+from ...module_utils._stores.location import KeyLocation
+from ...module_utils._usage.usages import NONSIGNING
+from .._host_survey.survey import HostSurvey, ObservedCertificate, ObservedKey
+from .._policy.policy_rules import Policy, Rule
+from . import accepted_findings, finding_kinds, fleet_assets, key_findings
+from .accepted_findings import Acceptance, AcceptanceMatch
+from .all_findings import AuditSettings, Evaluation
+from .declared_usage import Usage
+from .fleet_facts import Finding, ObservedVault
 
 FORMAT = "keyops-audit/1"
 _OWNER_ONLY = 0o700

@@ -14,22 +14,22 @@ import datetime
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import CaRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificates_in_use
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificates_in_use import CertificateInUse
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.observed_standing import NotedStates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import certificate_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical, times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._keys import certificate_parts
+from ...module_utils._protocol.archive_status import CaRow
+from ...module_utils._protocol.revoked_certificates import CaDates
+from .._certificates import due_dates
+from .._host_survey.survey import ObservedKey
+from .._ledger import certificates_in_use
+from .._ledger.certificates_in_use import CertificateInUse
+from .._ledger.entries import observed_keys
+from .._ledger.observed_standing import NotedStates
+from .._status import certificate_states
+from .._vault.contract import Vault
+from . import finding_kinds
+from .fleet_facts import Finding
 
 #: Half of the time that an offline CA has for its next CRL.
 _OFFLINE_CRL_NOTICE = datetime.timedelta(days=30)

@@ -11,13 +11,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, can_be_shared
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
+from ...module_utils._protocol import private_key_info as protocol
+from ...module_utils._stores.location import KeyLocation, can_be_shared
+from ...module_utils._usage import usages
+from .._ansible import hsm_keys
+from .._host_survey.survey import ObservedKey
+from . import declared_usage
+from .fleet_facts import ObservedVault
 
 #: By host and identity of a token, the name of the shared HSM that it is.
 SharedTokens = Mapping[tuple[str, str], str]

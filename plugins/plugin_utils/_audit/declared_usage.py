@@ -15,16 +15,13 @@ import functools
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import certified_usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, USAGE_BITS
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import WIREGUARD
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    ObservedCertificate,
-    ObservedKey,
-)
+from ...module_utils import _algorithms
+from ...module_utils._discovery import certified_usages
+from ...module_utils._keys.usage_attribute import CONFLICT, USAGE_BITS
+from ...module_utils._protocol.private_key_info import WIREGUARD
+from ...module_utils._usage import usages
+from .._host_survey.survey import ObservedCertificate, ObservedKey
+from .fleet_facts import ObservedVault
 
 #: The valid statements of a usage. Any other value is ignored.
 _VALID_USAGES = frozenset(USAGE_BITS) | {CONFLICT}

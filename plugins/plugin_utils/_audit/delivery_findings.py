@@ -10,16 +10,16 @@ import datetime
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import RenewalSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import deliveries, delivery_steps
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.deliveries import Deliveries
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._formats import times
+from .._host_survey.survey import HostSurvey
+from .._ledger.person import Person
+from .._status import deliveries, delivery_steps
+from .._status.deliveries import Deliveries
+from .._vault.contract import Vault
+from . import finding_kinds
+from .fleet_facts import Finding, ObservedVault
+from .renewal_plans import RenewalSettings
 
 _WAITING_PERIOD = datetime.timedelta(weeks=2)
 

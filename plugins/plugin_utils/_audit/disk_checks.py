@@ -13,18 +13,18 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden, VaultMoved, VaultReadOnly
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import disk_findings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use, slot_checks, volume_reports
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden, VaultMoved, VaultReadOnly
+from .._disks import keys_in_use, slot_checks, volume_reports
+from .._disks.banned_slots import BannedSlots
+from .._disks.host_disks import HostDisks
+from .._disks.volume_reports import VolumeReport
+from .._host_survey.survey import HostSurvey
+from .._ledger import slot_notes, standing
+from .._ledger.slot_notes import FORMER, SlotNote
+from .._log import event_log
+from .._vault.contract import Vault
+from . import disk_findings
+from .fleet_facts import ObservedVault
 
 _NotesByHost = Mapping[str, Sequence[SlotNote]]
 

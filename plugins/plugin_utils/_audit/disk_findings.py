@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds as kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import require_text
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, STALE, VALID, SlotNote
+from ...module_utils._disks import headers
+from ...module_utils._protocol.disk_keys import Volume
+from .._disks import slot_checks
+from .._disks.banned_slots import BannedSlots
+from .._disks.volume_reports import VolumeReport
+from .._host_survey.host_rows import require_text
+from .._ledger import slot_notes
+from .._ledger.slot_notes import FORMER, STALE, VALID, SlotNote
+from . import finding_kinds as kinds
+from .fleet_facts import Finding, ObservedVault
 
 #: For a volume that the operator expects to be protected.
 _DECLARED_SEVERITY = "high"

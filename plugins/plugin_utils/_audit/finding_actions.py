@@ -14,9 +14,9 @@ import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import FindingRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds as kinds
+from ...module_utils._protocol.fleet_audit import FindingRow
+from ...module_utils._remedies import offer
+from . import finding_kinds as kinds
 
 #: Every remedy that allows an acceptance has these words.
 _ACCEPT = "accept this finding"

@@ -10,20 +10,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import (
-    DiskKeyRow,
-    FleetCertificateRow,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import SUCCESSOR
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage, kept_files, key_findings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    HostSurvey,
-    ObservedCertificate,
-    ObservedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
+from ...module_utils._protocol.fleet_audit import DiskKeyRow, FleetCertificateRow
+from ...module_utils._protocol.private_key_info import SUCCESSOR
+from .._host_survey import host_rows
+from .._host_survey.survey import HostSurvey, ObservedCertificate, ObservedKey
+from .._ledger import slot_notes
+from . import declared_usage, kept_files, key_findings
+from .fleet_facts import ObservedVault
 
 COMPROMISED = "compromised"
 ACTIVE = "active"

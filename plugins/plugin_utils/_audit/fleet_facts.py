@@ -12,16 +12,16 @@ import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.replaced_keys import ReplacedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.deliveries import Deliveries
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ...module_utils._formats.record import Record
+from ...module_utils._statements.event_statement import Event
+from .._ledger.certificate_chains import Leaf
+from .._ledger.certificate_standing import RevocationCause
+from .._ledger.differences import Difference
+from .._ledger.replaced_keys import ReplacedKeys
+from .._ledger.unfinished_incidents import OpenStep
+from .._status.deliveries import Deliveries
+from .._status.survey import Survey
+from .finding_kinds import Kind
 
 
 @functools.lru_cache(maxsize=1024)

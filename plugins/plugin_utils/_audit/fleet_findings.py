@@ -9,20 +9,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_copies, finding_kinds, kept_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    AuditTime,
-    Finding,
-    ObservedVault,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    HostSurvey,
-    ObservedCertificate,
-    ObservedKey,
-    UnreadableKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import deliveries
+from .._host_survey.host_rows import parse_timestamp
+from .._host_survey.survey import HostSurvey, ObservedCertificate, ObservedKey, UnreadableKey
+from .._status import deliveries
+from . import declared_copies, finding_kinds, kept_files
+from .fleet_facts import AuditTime, Finding, ObservedVault
 
 #: The most locations that a finding about copies lists.
 _MAX_LISTED_LOCATIONS = 20

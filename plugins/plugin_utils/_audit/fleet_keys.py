@@ -16,12 +16,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, weak_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
+from ...module_utils._errors import FormatError
+from ...module_utils._keys import identity
+from .._host_survey import host_rows
+from .._host_survey.survey import HostSurvey
+from . import finding_kinds, weak_keys
+from .fleet_facts import Finding
 
 
 class _Claim(NamedTuple):

@@ -10,17 +10,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows, reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    Extent,
-    HostSurvey,
-    NotSearched,
-    ObservedCertificate,
-    ObservedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ...module_utils._errors import FileError
+from .._ansible import spool
+from .._host_survey import host_rows, reading
+from .._host_survey.survey import Extent, HostSurvey, NotSearched, ObservedCertificate, ObservedKey
+from .._items.declarations import Declaration
 
 #: The most certificates from other hosts that are attached to one key.
 _MAX_REMOTE_CERTIFICATES = 100

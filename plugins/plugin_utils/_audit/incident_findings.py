@@ -9,16 +9,13 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import (
-    INCIDENT_UNFINISHED,
-    PLACE_NOT_AUDITED,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import incident_steps
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from .._ansible.hsm_keys import ReadSharedKeys
+from .._ledger.unfinished_incidents import OpenStep
+from .._status import incident_steps
+from .._vault.contract import Vault
+from .finding_kinds import INCIDENT_UNFINISHED, PLACE_NOT_AUDITED
+from .fleet_facts import Finding, ObservedVault
 
 
 def add(

@@ -10,13 +10,10 @@ stored at any other path is not kept. Kept certificates remain evidence of a key
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import PREDECESSOR, SUCCESSOR
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    ObservedCertificate,
-    ObservedKey,
-)
+from ...module_utils._protocol.private_key_info import PREDECESSOR, SUCCESSOR
+from ...module_utils._stores.location import KeyLocation
+from .._host_survey.survey import ObservedCertificate, ObservedKey
+from .fleet_facts import ObservedVault
 
 
 def find_unkept_path(certificate: ObservedCertificate, vault: ObservedVault | None) -> str | None:

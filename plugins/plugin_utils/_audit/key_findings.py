@@ -18,42 +18,18 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
-    AGE,
-    AGE_EMBEDDED,
-    EXPORT,
-    IN_CONFIGURATION,
-    TSS2,
-    WIREGUARD,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
-    declared_usage,
-    finding_kinds,
-    fleet_keys,
-    kept_files,
-    token_exposure,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    AuditTime,
-    Finding,
-    ObservedVault,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    ObservedCertificate,
-    ObservedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import (
-    Policy,
-    Violation,
-    describe_source,
-)
+from ...module_utils._protocol.private_key_info import AGE, AGE_EMBEDDED, EXPORT, IN_CONFIGURATION, TSS2, WIREGUARD
+from ...module_utils._usage.usages import NONSIGNING
+from .._host_survey.host_rows import parse_timestamp
+from .._host_survey.survey import ObservedCertificate, ObservedKey
+from .._ledger import signing_register
+from .._policy import policy_evaluation
+from .._policy.policy_rules import Policy, Violation, describe_source
+from . import declared_usage, finding_kinds, fleet_keys, kept_files, token_exposure
+from .declared_usage import Usage
+from .finding_kinds import Kind
+from .fleet_facts import AuditTime, Finding, ObservedVault
+from .renewal_plans import Planner
 
 _OPEN_TO_OTHERS = 0o077
 _MODE = re.compile("0?[0-7]{3}")

@@ -10,32 +10,20 @@ import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import KEY_ID_BY_HAND
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
-    AGE,
-    AGE_EMBEDDED,
-    EXPORT,
-    TSS2,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import NOT_A_DIRECTORY
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    AbsentKey,
-    Extent,
-    HostSurvey,
-    IdentifiedKey,
-    UnreadableKey,
-    reject_unknown,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences, holdings, location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Cause, Difference, Presence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.replaced_keys import ReplacedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_differences, key_sightings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._formats import age_locations
+from ...module_utils._keys.identity import KEY_ID_BY_HAND
+from ...module_utils._protocol.private_key_info import AGE, AGE_EMBEDDED, EXPORT, TSS2
+from ...module_utils._usage.directory_certificates import NOT_A_DIRECTORY
+from .._certificates import absent_cas
+from .._host_survey.survey import AbsentKey, Extent, HostSurvey, IdentifiedKey, UnreadableKey, reject_unknown
+from .._ledger import differences, holdings, location_notes
+from .._ledger.differences import Cause, Difference, Presence
+from .._ledger.replaced_keys import ReplacedKeys
+from .._status import key_differences, key_sightings
+from .._vault.contract import Vault
+from . import finding_kinds, kept_files
+from .fleet_facts import Finding, ObservedVault
 
 _MISSING_DIRECTORY_SEVERITY = "medium"
 _MOVED_KEY_SEVERITY = "medium"

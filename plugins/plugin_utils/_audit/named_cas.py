@@ -15,23 +15,20 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    ObservedCertificate,
-    ObservedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ...module_utils._ca import crl_dates
+from ...module_utils._ca.authority import CertificateAuthority
+from ...module_utils._ca.ca_records import Records
+from ...module_utils._discovery import describe
+from ...module_utils._errors import KeyopsError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._fs import safe_files
+from ...module_utils._key_access import key_file_facts
+from ...module_utils._protocol.revoked_certificates import CaDates
+from ...module_utils._stores.location import KeyLocation
+from ...module_utils._usage import certificate_reading
+from .._ansible import controller_paths
+from .._host_survey.survey import ObservedCertificate, ObservedKey
+from .._items.declarations import Declaration
 
 #: The host of the findings about a CA on the controller.
 CONTROLLER = "localhost"

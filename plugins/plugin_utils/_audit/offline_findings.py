@@ -10,10 +10,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.all_findings import Evaluation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._certificates import absent_cas
+from .._vault.contract import Vault
+from . import finding_kinds
+from .all_findings import Evaluation
 
 
 def excuse(

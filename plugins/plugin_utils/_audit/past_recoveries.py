@@ -9,18 +9,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    ObjectNotFound,
-    RecoveryError,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import RecoveryRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, ObjectNotFound, RecoveryError, VaultForbidden
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.fleet_audit import RecoveryRow
+from ...module_utils._statements.event_statement import Event
+from .._approvals import stored_requests
+from .._status import activity
+from .._vault.contract import Vault
 
 REQUEST_ACTION = "request"
 #: A key's detail in the event of its recovery (_approvals/approving_agents.py), and one agent in it.

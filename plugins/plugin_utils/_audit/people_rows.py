@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import DeliveredRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import PersonRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import deliveries
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.deliveries import Deliveries
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.archive_status import DeliveredRow
+from ...module_utils._protocol.fleet_audit import PersonRow
+from .._ledger.person import Person
+from .._status import deliveries
+from .._status.deliveries import Deliveries
 
 
 def list_certificates(delivered: Deliveries) -> list[DeliveredRow]:

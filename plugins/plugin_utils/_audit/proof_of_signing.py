@@ -23,22 +23,15 @@ from dataclasses import dataclass, replace
 from itertools import chain, islice, zip_longest
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import declared_usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    ObservedCertificate,
-    ObservedKey,
-)
+from ...module_utils._errors import AlgorithmUnavailable, OptionError, record_missing_library
+from ...module_utils._formats import x509_loading
+from ...module_utils._keys import identity, post_quantum
+from ...module_utils._keys.certificate_signature import is_signed_by
+from ...module_utils._sealing.agent_certificate import read_certificates
+from ...module_utils._usage import certificate_reading
+from ...module_utils._usage.usages import SIGNING
+from .._host_survey.survey import ObservedCertificate, ObservedKey
+from . import declared_usage
 
 try:
     from cryptography import x509

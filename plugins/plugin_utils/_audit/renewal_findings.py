@@ -10,22 +10,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, kept_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.declared_usage import Usage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_reasons
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
-    InstalledCertificate,
-    KeyFacts,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    ObservedCertificate,
-    ObservedKey,
-    ObservedValidity,
-)
+from ...module_utils._formats import times
+from .._certificates import due_reasons
+from .._certificates.key_facts import InstalledCertificate, KeyFacts
+from .._host_survey.host_rows import parse_timestamp
+from .._host_survey.survey import ObservedCertificate, ObservedKey, ObservedValidity
+from . import finding_kinds, kept_files
+from .declared_usage import Usage
+from .fleet_facts import Finding, ObservedVault
+from .renewal_plans import Planner
 
 
 def find_overdue_certificates(

@@ -15,35 +15,26 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import CertificateAuthority
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import kept_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    due_dates,
-    known_revocations,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
-    Criteria,
-    HostFacts,
-    InstalledCertificate,
-    KeyOptions,
-    VaultFacts,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import KeyPlan, NextStep
+from ...module_utils._ca.authority import CertificateAuthority
+from ...module_utils._ca.ca_records import Records
+from ...module_utils._errors import FormatError, KeyopsError, OptionError
+from ...module_utils._formats import periods
+from ...module_utils._fs import safe_files
+from ...module_utils._generation import key_file_warnings
+from ...module_utils._remedies import offer
+from ...module_utils._usage.usages import NONSIGNING
+from .._ansible import controller_paths
+from .._certificates import due_dates, known_revocations
+from .._certificates.key_facts import Criteria, HostFacts, InstalledCertificate, KeyOptions, VaultFacts
+from .._host_survey.host_rows import parse_timestamp
+from .._host_survey.survey import ObservedKey
+from .._items.declarations import Declaration
+from .._owners import declared_owners
+from .._policy.policy_rules import Policy
+from .._rotation import key_plans
+from .._rotation.key_plans import KeyPlan, NextStep
+from . import kept_files
+from .fleet_facts import ObservedVault
 
 _HOST_OPTIONS = {"ahead": str, "has_issuer": bool, "ca_certificate": str, "ca_key": str, "ca_host": str}
 _ROTATE = "Run the playbook rotate, and schedule it to run daily."

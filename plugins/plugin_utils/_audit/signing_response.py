@@ -18,11 +18,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import ResponseRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import Evidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_log import DETAIL_LIMIT
+from ...module_utils._formats import canonical, paths
+from ...module_utils._protocol.fleet_audit import ResponseRow
+from .._log.event_log import DETAIL_LIMIT
+from .fleet_facts import ObservedVault
+from .proof_of_signing import Evidence
 
 REASON = "archived, and evidence shows that it signs"
 #: The most pieces of evidence that a freeze stores in full.

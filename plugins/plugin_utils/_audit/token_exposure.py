@@ -10,10 +10,10 @@ therefore the first archive record, which outlasts the item's option, or else th
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedKey
+from ...module_utils._algorithms import NONSIGNING
+from ...module_utils._stores.location import KeyLocation
+from .._host_survey.survey import ObservedKey
+from .fleet_facts import ObservedVault
 
 
 def is_extractable_ca_key(key: ObservedKey, usage: str | None) -> bool:

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows, reading
+from .._host_survey import host_rows, reading
+from . import finding_kinds
+from .fleet_facts import Finding
 
 #: The most failing probes that are reported for one host.
 _MAX_FAILING_PROBES = 1000

@@ -11,19 +11,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import destroyed_archives, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, missing_steps
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record
+from ...module_utils._membership import successions
+from ...module_utils._membership.successions import GroupRef
+from ...module_utils._statements.handover_statement import Handover
+from ...module_utils._statements.successors import NewGroup
+from .._ledger import destroyed_archives, records
+from .._membership import handovers, missing_steps
+from .._vault import paging
+from .._vault.contract import Vault
+from . import finding_kinds
+from .fleet_facts import Finding
 
 
 def find_unfinished_resharings(vault: Vault, revisions_by_key: Mapping[str, Sequence[Record]]) -> Iterator[Finding]:

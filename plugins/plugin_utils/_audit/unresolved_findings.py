@@ -12,21 +12,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import crl_findings, finding_kinds, kept_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.renewal_plans import Planner
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    HostSurvey,
-    ObservedCertificate,
-    ObservedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains, certificate_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._protocol.revoked_certificates import CaDates
+from .._host_survey.survey import HostSurvey, ObservedCertificate, ObservedKey
+from .._ledger import certificate_chains, certificate_standing
+from .._ledger.certificate_standing import RevocationCause
+from .._ledger.entries import observed_keys
+from .._owners import declared_owners
+from .._vault.contract import Vault
+from . import crl_findings, finding_kinds, kept_files
+from .fleet_facts import Finding, ObservedVault
+from .renewal_plans import Planner
 
 
 def add_vault_facts(

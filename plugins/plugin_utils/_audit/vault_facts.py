@@ -13,19 +13,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
-    finding_kinds,
-    past_recoveries,
-    unproven_groups,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import Finding, ObservedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import ObservedReceipt
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record
+from ...module_utils._statements.codec import Head
+from ...module_utils._statements.event_statement import Event
+from .._host_survey.survey import ObservedReceipt
+from .._ledger import (
     current_revisions,
     exported_certificates,
     freeze_standing,
@@ -35,15 +29,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     standing,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.replaced_keys import ReplacedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import LogReport
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey, Recoverability
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._ledger.replaced_keys import ReplacedKeys
+from .._log import event_log
+from .._log.event_check import LogReport
+from .._retention import layer_coverage
+from .._status import activity
+from .._status.assessment import ArchivedKey, Recoverability
+from .._status.survey import Survey, read_survey
+from .._vault import paging
+from .._vault.contract import Vault
+from . import finding_kinds, past_recoveries, unproven_groups
+from .fleet_facts import Finding, ObservedVault
 
 #: The number of objects in one vault request.
 _PATHS_PER_REQUEST = 5000

@@ -18,9 +18,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import Kind
+from ...module_utils._errors import OptionError
+from . import finding_kinds
+from .finding_kinds import Kind
 
 #: Smaller RSA keys and these curves have less than 112 bits of strength (NIST SP 800-57 Part 1, table 2).
 _MIN_RSA_BITS = 2048

@@ -14,26 +14,20 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileMissing,
-    FormatError,
-    HostError,
-    KeyNotFound,
-    TokenMissing,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import CaOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_cas, observed_standing, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FileMissing, FormatError, HostError, KeyNotFound, TokenMissing
+from ...module_utils._formats import times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.issuer_types import CaOptions
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._ansible import named_hosts
+from .._ledger import known_cas, observed_standing, standing
+from .._ledger.commands import format_command
+from .._ledger.entries import ca_copies
+from .._ledger.entries.ca_copies import CaCopy
+from .._vault.contract import Vault
+from . import due_dates
 
 #: The classes of the errors that an absent key causes, and those of an absent key, directory or host.
 KEY_ERRORS = (KeyNotFound.__name__, TokenMissing.__name__)

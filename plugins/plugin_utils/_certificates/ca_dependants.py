@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_lineages
+from . import ca_lineages
 
 
 class Dependant(TypedDict):

@@ -17,9 +17,9 @@ import os
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import MAX_IDENTIFIER_DIGITS
+from ...module_utils._ca import ca_replies
+from .._ansible import run_notes
+from .._ledger.certificate_chains import MAX_IDENTIFIER_DIGITS
 
 _MAX_LENGTH = 16
 _RENEWALS_TOPIC = "expired CAs to renew"

@@ -7,15 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import (
-    do_clocks_differ,
-)
+from ...module_utils._discovery import describe
+from ...module_utils._formats import clocks, times
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._remedies import offer
+from . import issued
+from .certificate_plans import CertificatePlan
+from .current_certificates import do_clocks_differ
 
 
 def describe_failure(plan: CertificatePlan) -> ErrorRow | None:

@@ -11,15 +11,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    CertificateRefused,
-    FileMissing,
-    OptionError,
-    Refusal,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
+from ...module_utils._discovery import describe
+from ...module_utils._errors import CertificateRefused, FileMissing, OptionError, Refusal
+from ...module_utils._protocol.common import Diff, ErrorRow
+from ...module_utils._protocol.key_certificate import (
     CertificateSummary,
     HeldNote,
     HeldRow,
@@ -28,15 +23,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_cer
     RefusalNote,
     Row,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files, rotation_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    client_limits,
-    constrained_common_names,
-    due_dates,
-    issued,
-    server_names,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import (
+from ...module_utils._rotation import issued_files, rotation_files
+from . import client_limits, constrained_common_names, due_dates, issued, server_names
+from .current_certificates import (
     HostCsr,
     PredictedKey,
     evaluate_current_certificate,
@@ -44,10 +33,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.cur
     predict_csr,
     read_host_csr,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import Order
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuing import IssuerReply
+from .issued import IssuedCertificate
+from .issuer_kinds import registry
+from .issuer_kinds.issuer import Order
+from .issuing import IssuerReply
 
 _NO_CERTIFICATE = CertificateSummary(
     subject=None, issuer=None, serial=None, not_before=None, not_after=None, key_usage=None, extended_key_usage=None

@@ -13,12 +13,12 @@ import contextlib
 import datetime
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ...module_utils._errors import CertificateRefused
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._keys import certificate_parts, identity
+from ...module_utils._protocol.issuer_types import IssuedRow
+from ...module_utils._usage import usages
+from . import issued
 
 #: It also applies to private CAs (Apple's support article 103769).
 _APPLE_LIFETIME = datetime.timedelta(days=825)

@@ -13,17 +13,13 @@ import contextlib
 import re
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import name_constraints
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    CertificateRefused,
-    FormatError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ...module_utils._ca import name_constraints
+from ...module_utils._errors import CertificateRefused, FormatError, record_missing_library
+from ...module_utils._formats import x509_loading
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.issuer_types import IssuedRow
+from ...module_utils._usage import usages
+from . import issued
 
 try:
     from cryptography import x509

@@ -8,13 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
-    AuthorityIssuer,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ...module_utils import _options
+from .._items.declarations import Declaration
+from . import issuers
+from .issuer_kinds import registry
+from .issuer_kinds.authority_issuer import AuthorityIssuer
 
 #: The settings that select a CRL. Issuers that differ only in others share one.
 _CRL_SETTINGS = ("host", "key", "certificate", "records", "crl_days", "offline")

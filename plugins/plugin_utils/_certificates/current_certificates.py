@@ -11,9 +11,9 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ...module_utils._algorithms import cannot_sign
+from ...module_utils._discovery import describe
+from ...module_utils._errors import (
     CertificateRefused,
     FileError,
     FileMissing,
@@ -21,23 +21,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, clocks, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, identity, post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import CONFLICT, classify_bits
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
-    ContentOptions,
-    SignerRequestOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import InspectionRow, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    ca_limits,
-    csr_profiles,
-    unsigned_csr,
-    usages,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, placeholders, server_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import SubjectKey
+from ...module_utils._formats import canonical, clocks, times
+from ...module_utils._keys import certificate_parts, identity, post_quantum
+from ...module_utils._keys.usage_attribute import CONFLICT, classify_bits
+from ...module_utils._protocol.csr_content import ContentOptions, SignerRequestOptions
+from ...module_utils._protocol.key_certificate import InspectionRow, KeyItem
+from ...module_utils._usage import ca_limits, csr_profiles, unsigned_csr, usages
+from . import issued, placeholders, server_names
+from .issued import IssuedCertificate
+from .issuer_kinds.issuer import SubjectKey
 
 try:
     from cryptography import x509

@@ -10,20 +10,16 @@ import datetime
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
-    InstalledCertificate,
-    KeyFacts,
-    KeyOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import archive_defects
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import issuer_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.entry_issuers import EntryIssuer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import times
+from .._ledger import archive_defects
+from .._ledger.archive_defects import ArchiveDefect
+from .._ledger.certificate_standing import RevocationCause
+from .._ledger.entries import issuer_notes
+from .._ledger.entries.entry_issuers import EntryIssuer
+from .._ledger.people import People
+from .._ledger.person import DeliveredKey, Delivery, Person
+from .._vault.contract import Vault
+from .key_facts import InstalledCertificate, KeyFacts, KeyOptions
 
 
 @dataclass(frozen=True)

@@ -15,19 +15,14 @@ import enum
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, placeholders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import CaChange
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
-    Criteria,
-    InstalledCertificate,
-    KeyFacts,
-    KeyOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
+from ...module_utils._formats import periods, times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._remedies import offer
+from .._ledger.archive_defects import ArchiveDefect
+from .._ledger.certificate_standing import RevocationCause
+from . import due_dates, placeholders
+from .ca_lineages import CaChange
+from .key_facts import Criteria, InstalledCertificate, KeyFacts, KeyOptions
 
 
 class Check(enum.Enum):

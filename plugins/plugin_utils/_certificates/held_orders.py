@@ -17,17 +17,17 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import held_requests
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.held_requests import DENIED, PENDING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, IssuerRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import HeldNote, HeldRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuing import IssuerReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.open_requests import Finding
+from ...module_utils._certification import held_requests
+from ...module_utils._certification.held_requests import DENIED, PENDING
+from ...module_utils._errors import CertificateRefused, IssuerRefused
+from ...module_utils._formats import canonical, times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.key_certificate import HeldNote, HeldRow
+from ...module_utils._remedies import offer
+from .._ledger.entries.open_requests import Finding
+from . import due_dates
+from .certificate_plans import CertificatePlan
+from .issuing import IssuerReply
 
 #: The user's tasks get a reference back, and may put it in a command or a URL.
 _REFERENCE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/=+@-]{0,199}")

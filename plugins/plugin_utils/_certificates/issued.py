@@ -27,24 +27,18 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies, name_constraints
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    CertificateRefused,
-    FormatError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks, times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, certificate_signature
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem as pem_format
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import (
-    Verification,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content, list_alt_names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
+from ...module_utils._ca import ca_replies, name_constraints
+from ...module_utils._discovery import describe
+from ...module_utils._errors import CertificateRefused, FormatError, record_missing_library
+from ...module_utils._formats import clocks, times, x509_loading
+from ...module_utils._keys import certificate_parts, certificate_signature
+from ...module_utils._keys import pem as pem_format
+from ...module_utils._keys.certificate_signature import Verification
+from ...module_utils._protocol.descriptions import CertificateDescription
+from ...module_utils._usage import certificate_reading, usages
+from ...module_utils._usage.csr_profiles import Content, list_alt_names
+from ...module_utils._usage.key_evidence import CertificateFacts
+from . import due_dates
 
 try:
     from cryptography import x509
@@ -280,11 +274,7 @@ def _check_policy(policy: object, path: str, usage: str, certificate: IssuedCert
     if policy is None:
         return []
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
-        policy_enforcement,
-        policy_evaluation,
-        policy_loading,
-    )
+    from .._policy import policy_enforcement, policy_evaluation, policy_loading
 
     begin, end = certificate.validity
     violations = policy_evaluation.evaluate_certificate(

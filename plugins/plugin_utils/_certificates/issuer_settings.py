@@ -9,11 +9,11 @@ import os
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths, validation
+from ...module_utils import _masking, _options
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol.common import ArgumentSpec
+from ...module_utils._protocol.signed_certificates import Options
+from .._ansible import controller_paths, validation
 
 
 def read_options(spec: ArgumentSpec, options: dict[str, Any]) -> tuple[dict[str, Any], list[str]]:

@@ -13,10 +13,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SELF_SIGNED, SIGNING_CSR_CONTENT
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ...module_utils._errors import OptionError
+from ...module_utils._options import SELF_SIGNED, SIGNING_CSR_CONTENT
+from .._items.declarations import Declaration
+from .issuer_kinds import registry
 
 #: When a certificate is renewed if its key's store may refuse a rotation, as some tokens do.
 _RENEW_DAYS = 30
@@ -69,7 +69,7 @@ def adapt_request(item: Declaration, issuer: Mapping[str, Any] | None) -> dict[s
     if not (has_names and issuer) or registry.load(issuer).accepts_address_as_common_name:
         return dict(item.request)
     # Not at the top: loading X.509 support takes about 50 ms.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import purpose_names
+    from .._items import purpose_names
 
     names = purpose_names.read(item.options["names"], item.options["purpose"][0])
     return purpose_names.omit_address_from_subject(item.request, names)

@@ -11,15 +11,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    IssuerContext,
-    Order,
-)
+from ...module_utils import _sync_points
+from ...module_utils._errors import IssuerRefused, KeyopsError
+from ...module_utils._protocol.issuer_types import IssuedRow
+from .._ansible.host_reply import HostFailed
+from .issuer_kinds import registry
+from .issuer_kinds.issuer import IssuerContext, Order
 
 
 @dataclass(frozen=True)

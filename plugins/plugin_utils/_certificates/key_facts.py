@@ -10,15 +10,15 @@ import datetime
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import CaChange
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
+from ...module_utils._errors import KeyopsError
+from ...module_utils._formats import clocks
+from .._ledger.archive_defects import ArchiveDefect
+from .._ledger.certificate_standing import RevocationCause
+from . import due_dates
+from .ca_lineages import CaChange
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+    from .._policy.policy_rules import Policy
 
 
 @dataclass(frozen=True)

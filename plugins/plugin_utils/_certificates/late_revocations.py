@@ -9,25 +9,19 @@ a certificate is noted only if the key that has issued it has also signed a CRL 
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    VaultError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import LateRevocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    unexpired_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, VaultError, record_missing_library
+from ...module_utils._formats import canonical, x509_loading
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._formats.names import escape_controls, join_first
+from ...module_utils._keys import certificate_signature
+from ...module_utils._protocol.revocation_notes import LateRevocations
+from .._ansible.host_reply import explain_malformed_reply
+from .._ledger import unexpired_certificates
+from .._ledger.entries import key_notes
+from .._ledger.entries.key_notes import KnownCertificate
+from .._ledger.key_evidence import KeyEvidence
+from .._ledger.unexpired_certificates import Certificate
+from .._vault.contract import Vault
 
 try:
     from cryptography import x509

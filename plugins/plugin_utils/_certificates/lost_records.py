@@ -8,15 +8,15 @@ The vault gets the dates of a CA's first CRL. So if it has any, new records are 
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultError
+from ...module_utils._formats import canonical
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._remedies import offer
+from .._ansible import run_notes
+from .._ansible.host_reply import explain_malformed_reply
+from .._ledger import known_cas
+from .._ledger.entries import observed_cas
+from .._vault.contract import Vault
 
 _TOPIC = "lost CA records"
 

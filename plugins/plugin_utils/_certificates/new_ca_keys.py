@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import NewRecords
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
+from ...module_utils._formats import canonical
+from ...module_utils._protocol import private_key
+from ...module_utils._protocol.signed_certificates import NewRecords
+from .._ansible import run_notes
+from .._ansible.host_reply import explain_malformed_reply
 
 _TOPIC = "new CA keys"
 

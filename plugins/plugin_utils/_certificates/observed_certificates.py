@@ -8,23 +8,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    CertificateRefused,
-    FormatError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses, issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
-    Certificate,
-    ObservedKeys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._ca import ca_replies
+from ...module_utils._errors import CertificateRefused, FormatError
+from ...module_utils._formats import times
+from ...module_utils._protocol.key_certificate import Row
+from ...module_utils._usage import usages
+from .._ledger import certificate_chains
+from .._ledger.entries import observed_keys
+from .._ledger.entries.observed_keys import Certificate, ObservedKeys
+from .._ledger.held_request import HeldRequest
+from .._vault.contract import Vault
+from . import email_addresses, issued
 
 
 def read_certificate(text: str, key_id: str | None = None) -> Certificate | None:

@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import quote
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ...module_utils._errors import (
     FormatError,
     IssuerRefused,
     KeyopsError,
@@ -24,12 +24,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultForbidden,
     VaultUnavailable,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_certificates import Options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
+from ...module_utils._formats import x509_loading
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.issuer_types import IssuedRow
+from ...module_utils._protocol.vault_certificates import Options
+from .._vault.servers.server import Server
+from .._vault.servers.server_connection import ServerResponse
 
 _PATH_SEGMENT = r"[A-Za-z0-9_-][A-Za-z0-9_.-]*"
 

@@ -16,20 +16,14 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 from urllib.parse import quote
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    VaultError,
-    VaultForbidden,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import is_signed_by
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+from ...module_utils._errors import FormatError, OptionError, VaultError, VaultForbidden, record_missing_library
+from ...module_utils._formats import x509_loading
+from ...module_utils._keys.certificate_signature import is_signed_by
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.host_reply import add_warnings
+from .._vault.servers.server import Server
+from . import revocation_outcomes
+from .revocation_outcomes import Outcome
 
 try:
     from cryptography import x509

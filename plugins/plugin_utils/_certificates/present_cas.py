@@ -10,14 +10,10 @@ import json
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    absent_cas,
-    ca_lineages,
-    reported_chains,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._ansible import run_notes
+from .._ledger.entries.ca_copies import CaCopy
+from .._vault.contract import Vault
+from . import absent_cas, ca_lineages, reported_chains
 
 
 class PresentCa(NamedTuple):

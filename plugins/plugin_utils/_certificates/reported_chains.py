@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
+from .._ansible import run_notes
 
 
 def add(ca: str, chain: str) -> None:

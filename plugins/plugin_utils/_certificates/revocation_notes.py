@@ -12,17 +12,13 @@ import re
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revocation_notes import (
-    BANS_NEEDED,
-    NOTES_NEEDED,
-    Notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import late_revocations, lost_records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ...module_utils._keys import pem
+from ...module_utils._protocol.revocation_notes import BANS_NEEDED, NOTES_NEEDED, Notes
+from .._ledger import certificate_standing, standing
+from .._ledger.entries import observed_cas
+from .._vault.contract import Vault
+from .._vault.open import EmptyVault
+from . import late_revocations, lost_records
 
 OutcomeT = TypeVar("OutcomeT")
 

@@ -15,17 +15,11 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    NotRevoked,
-    VaultUnavailable,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
+from ...module_utils._errors import FormatError, KeyopsError, NotRevoked, VaultUnavailable, record_missing_library
+from ...module_utils._formats import x509_loading
+from ...module_utils._keys import pem
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.issuer_types import RevocationRow
 
 try:
     from cryptography import x509

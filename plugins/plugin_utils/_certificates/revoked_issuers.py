@@ -13,14 +13,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import CertificateRefused
+from ...module_utils._remedies import offer
+from .._ledger import certificate_standing
+from .._ledger.certificate_chains import Leaf
+from .._ledger.entries import key_notes
+from .._vault.contract import Vault
+from .certificate_plans import CertificatePlan
+from .issued import IssuedCertificate
 
 
 def refuse(vault: Vault | None, host: str, plans: Sequence[CertificatePlan]) -> list[CertificatePlan]:

@@ -17,32 +17,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    OptionError,
-    PossessionNotProven,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
-    PROVE,
-    ProofRequest,
-    ProofRow,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    CallStep,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import SubjectKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuing import IssuerReply
+from ...module_utils._algorithms import cannot_sign
+from ...module_utils._discovery import describe
+from ...module_utils._errors import FormatError, KeyopsError, OptionError, PossessionNotProven
+from ...module_utils._formats import canonical
+from ...module_utils._keys import possession
+from ...module_utils._protocol.key_certificate import PROVE, ProofRequest, ProofRow
+from ...module_utils._stores.location import KeyLocation
+from ...module_utils._usage import csr_profiles
+from .._ansible.host_reply import CallStep, explain_malformed_reply
+from .certificate_plans import CertificatePlan
+from .current_certificates import PredictedKey
+from .issuer_kinds import registry
+from .issuer_kinds.issuer import SubjectKey
+from .issuing import IssuerReply
 
 
 def check_supported(plan: CertificatePlan, predicted: PredictedKey | None) -> None:

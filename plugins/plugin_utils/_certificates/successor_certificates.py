@@ -12,32 +12,18 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    Refusal,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, clocks, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.usage_attribute import USAGE_BITS
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
-    InspectionReply,
-    InspectionRow,
-    KeyItem,
-    SuccessorCertificate,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
-    build_base_path,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_successor_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostReply,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
+from ...module_utils._ca import ca_replies
+from ...module_utils._discovery import describe
+from ...module_utils._errors import FormatError, Refusal, record_missing_library
+from ...module_utils._formats import canonical, clocks, times
+from ...module_utils._keys.usage_attribute import USAGE_BITS
+from ...module_utils._protocol.key_rotation import InspectionReply, InspectionRow, KeyItem, SuccessorCertificate
+from ...module_utils._rotation.rotation_files import build_base_path
+from ...module_utils._stores.location import build_successor_name
+from ...module_utils._usage import csr_profiles, usages
+from ...module_utils._usage.csr_profiles import Content
+from .._ansible.host_reply import HostReply, explain_malformed_reply
+from . import issued
 
 try:
     from cryptography import x509

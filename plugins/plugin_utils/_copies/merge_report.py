@@ -8,19 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_merge import OmittedRow, RestoredRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merge import Plan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import (
-    Reason,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.trust import Origin
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import (
-    carried,
-)
+from ...module_utils._formats import paths
+from ...module_utils._formats.names import escape_controls, join_first
+from ...module_utils._protocol.vault_merge import OmittedRow, RestoredRow
+from ...module_utils._remedies import offer
+from .._ledger.merge import Plan
+from .._ledger.merging.outcomes import Reason
+from .._ledger.merging.trust import Origin
+from .._log import acceptances
+from .._vault import carried
 
 #: The number of objects that a warning names. The result names all.
 _MAX_NAMED = 5

@@ -20,12 +20,12 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from operator import itemgetter
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultsDiffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import list_object_paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, VaultsDiffer
+from ...module_utils._formats import record
+from .._ledger import stored_shares
+from .._ledger.records import list_object_paths
+from .._vault import paging
+from .._vault.contract import Vault
 
 #: The content that reserves a destroyed object's name in the destination, until it is destroyed there too.
 PLACEHOLDER = b"keyops: this name was destroyed in the vault that it comes from\n"

@@ -14,19 +14,19 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import option_hints
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, key_schema
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ...module_utils import _options
+from ...module_utils._algorithms import NONSIGNING
+from ...module_utils._errors import OptionError
+from ...module_utils._masking import format_option_name
+from ...module_utils._protocol.common import ArgumentSpec
+from ...module_utils._stores.age import item_options as age_options
+from .._ansible import validation
+from .._archive import key_locations
+from .._certificates import issuers
+from .._certificates.issuer_kinds import registry
+from .._items import declarations, key_schema
+from .._items.declarations import Declaration
+from . import option_hints
 
 Warn = Callable[[str], None]
 #: An item of a module's option ``keys``, before that module validates it.

@@ -10,19 +10,13 @@ import os
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, choose_outgoing_usage
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import (
-    RotationPaths,
-    build_base_path,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-    build_successor_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ...module_utils._algorithms import NONSIGNING, choose_outgoing_usage
+from ...module_utils._rotation import rotation_files, switch_files
+from ...module_utils._rotation.rotation_files import RotationPaths, build_base_path
+from ...module_utils._stores import spellings
+from ...module_utils._stores.location import KeyLocation, build_successor_name
+from .._items import unknown_names
+from .._items.declarations import Declaration
 
 #: The options that a successor does not inherit.
 _NOT_INHERITED = ("regenerate", "certificate", "certificates", "certificate_on_token")

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from .._vault.suggestion import suggest
 
 #: Each hint, with the options of other collections for which it is given.
 _FOREIGN_OPTIONS = {

@@ -12,12 +12,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import has_pasted_secret
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.lost_key_info import LostRow, Selection
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_request import KeyItem, PinItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
+from ...module_utils._errors import KeyReferenceError, OptionError
+from ...module_utils._masking import has_pasted_secret
+from ...module_utils._protocol.lost_key_info import LostRow, Selection
+from ...module_utils._protocol.recovery_request import KeyItem, PinItem
+from ...module_utils._remedies import offer
+from . import derived_items
 
 _Item = Mapping[str, Any]
 

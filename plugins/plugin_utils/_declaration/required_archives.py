@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from ...module_utils._errors import OptionError
+from .._items.declarations import Declaration
+from . import declared_keys
 
 
 def list_required(
@@ -26,7 +26,7 @@ def list_required(
         OptionError, PolicyError: The policy or, without ``recovery_groups``, an item is invalid.
     """
     # Not at the top: the policy code would add about 50 ms to every run.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
+    from .._policy import policy_loading
 
     rules = policy_loading.load_policy(policy).rules
     required = {usage for usage, named in rules.items() if usage and _requires_archiving(named)}

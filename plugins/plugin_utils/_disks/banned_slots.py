@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Slot, Volume
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import SlotNote
+from ...module_utils._protocol.disk_keys import Slot, Volume
+from .._ledger.slot_notes import SlotNote
 
 
 class BannedSlots:

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import cryptsetup, headers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import quote_value
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ...module_utils._disks import cryptsetup, headers
+from ...module_utils._errors import OptionError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._masking import quote_value
+from ...module_utils._protocol.disk_keys import DiskItem
+from ...module_utils._remedies import offer
 
 _MAX_DISKS = 256
 _MAX_PATH_LENGTH = 1000

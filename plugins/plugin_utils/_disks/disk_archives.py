@@ -8,22 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys, key_archive
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
-    FactsReply,
-    FactsRow,
-    KeyItem,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostReply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import predict_new_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import SlotNote
+from ...module_utils._disks import locations
+from ...module_utils._formats import canonical
+from ...module_utils._keys import identity
+from ...module_utils._protocol import disk_keys, key_archive
+from ...module_utils._protocol.key_archive import FactsReply, FactsRow, KeyItem
+from .._ansible.host_connection import HostConnection
+from .._ansible.host_reply import HostReply
+from .._archive.archive_decisions import predict_new_key
+from .._archive.sealer import Sealer
+from .._ledger.slot_notes import SlotNote
 
 _USAGE = "key_agreement"
 
@@ -60,7 +54,7 @@ def build_report(rows: Sequence[FactsRow]) -> HostReply[FactsReply, FactsRow]:
 def build_item(row: FactsRow) -> KeyItem:
     """Return the item of key_archive's option ``keys`` for a disk key."""
     # Imported here, so that a host without disks loads no readers of key files on the controller.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_to_archive
+    from ...module_utils._archiving import keys_to_archive
 
     return {**keys_to_archive.build_default_item(row["key"]), "usage": _USAGE}
 

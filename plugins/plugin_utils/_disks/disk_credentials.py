@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import disk_variable, validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks, disk_plans
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk
+from ...module_utils import _options
+from ...module_utils._errors import OptionError
+from ...module_utils._remedies import offer
+from .._ansible import disk_variable, validation
+from . import declared_disks, disk_plans
+from .host_disks import Disk
 
 
 def require(

@@ -11,14 +11,14 @@ import datetime
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DestroyedRefused, FrozenRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import STALE, SlotNote
+from ...module_utils._disks import headers
+from ...module_utils._errors import DestroyedRefused, FrozenRefused
+from ...module_utils._formats import times
+from ...module_utils._protocol import key_archive
+from ...module_utils._remedies import offer
+from .._ledger import slot_notes
+from .._ledger.slot_notes import STALE, SlotNote
+from .host_disks import Disk, HostDisks
 
 _OUTDATED = "the archive of its disk key is incomplete, or has other recovery groups or another owner"
 #: By the refusal to archive a key again, the reason to replace it.

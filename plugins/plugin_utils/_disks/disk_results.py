@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Row, Slot, Volume
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import joined_results
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import STALE, SlotNote
+from ...module_utils._disks import headers
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.common import Diff, TaskResult
+from ...module_utils._protocol.disk_keys import Row, Slot, Volume
+from ...module_utils._remedies import offer
+from .._ansible import joined_results
+from .._ansible.outcomes import Failure, Outcome
+from .._ledger import slot_notes
+from .._ledger.slot_notes import STALE, SlotNote
+from .host_disks import Disk, HostDisks
 
 
 def build(host: str, state: HostDisks, disks: Sequence[Disk], warnings: Sequence[str]) -> Outcome[Row]:

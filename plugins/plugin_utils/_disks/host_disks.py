@@ -9,22 +9,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DiskError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import (
-    Change,
-    DiskItem,
-    NewKey,
-    Slot,
-    Volume,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, VALID, SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._disks import headers
+from ...module_utils._errors import DiskError
+from ...module_utils._formats import times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.disk_keys import Change, DiskItem, NewKey, Slot, Volume
+from .._ledger import slot_notes
+from .._ledger.slot_notes import FORMER, VALID, SlotNote
+from .._vault.contract import Vault
+from . import slot_checks
 
 
 @dataclass

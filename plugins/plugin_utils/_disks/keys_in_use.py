@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._disks import locations
+from ...module_utils._formats.record import Record
+from .._ledger import slot_notes, standing
+from .._ledger.slot_notes import FORMER, SlotNote
+from .._vault.contract import Vault
 
 
 def read_notes(vault: Vault, revisions: Iterable[Record]) -> dict[str, list[SlotNote]]:

@@ -9,19 +9,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import RelayedReceipt
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    CallStep,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
+from ...module_utils import _fips
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical
+from ...module_utils._keys import identity
+from ...module_utils._protocol import disk_keys as protocol
+from ...module_utils._protocol.key_archive import RelayedReceipt
+from ...module_utils._protocol.step import Step
+from .._ansible.host_reply import CallStep, explain_malformed_reply
+from . import slot_checks
+from .host_disks import Disk, HostDisks
 
 _NEW_KEY_FIELDS = dict.fromkeys(("uuid", "key_id", "public_key", "encrypted"), str)
 _ERROR_FIELDS = {"class": str, "message": str}

@@ -15,12 +15,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import cast, get_args
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Slot, Volume, VolumeState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, STALE, VALID, SlotNote
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical, times
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._protocol.disk_keys import Slot, Volume, VolumeState
+from .._ansible.host_reply import explain_malformed_reply
+from .._ledger.slot_notes import FORMER, STALE, VALID, SlotNote
 
 _VOLUME_FIELDS = {
     "device": str,

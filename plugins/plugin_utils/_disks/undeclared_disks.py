@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import INSPECT, DiskItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, STALE, SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.disk_keys import INSPECT, DiskItem
+from .._ansible.host_reply import CallStep
+from .._ledger import slot_notes, standing
+from .._ledger.slot_notes import FORMER, STALE, SlotNote
+from .._vault.contract import Vault
+from . import slot_checks
 
 
 def check(call: CallStep, vault: Vault, host: str, notes: Sequence[SlotNote], check_mode: bool) -> list[str]:

@@ -10,11 +10,11 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem, Volume
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, SlotNote
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical
+from ...module_utils._protocol.disk_keys import DiskItem, Volume
+from .._ledger.slot_notes import FORMER, SlotNote
+from . import slot_checks
 
 _FIELDS = {"headers": list, "crypttab": list, "declared": list, "notes_digest": str}
 _ITEM_FIELDS = {"device": str, "retired": bool}

@@ -23,13 +23,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_files, run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import errand, kinds, order
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import (
-    Answer,
-    Errand,
-    HostErrand,
-)
+from .._ansible import run_files, run_notes
+from . import errand, kinds, order
+from .errand import Answer, Errand, HostErrand
 
 
 @dataclass(frozen=True)

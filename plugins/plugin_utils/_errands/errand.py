@@ -15,8 +15,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, Generic, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
+from .._ansible.play_access import PlayAccess
+from .problems import Problem
 
 ReplyT = TypeVar("ReplyT")
 ErrandT = TypeVar("ErrandT", bound="Errand[Any]")

@@ -15,16 +15,11 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, ClassVar, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import (
-    Answer,
-    CaErrand,
-    HostErrand,
-    Supplies,
-)
+from ...module_utils._errors import HostError
+from ...module_utils._protocol.common import TaskResult
+from .._certificates import ca_dependants
+from . import problems
+from .errand import Answer, CaErrand, HostErrand, Supplies
 
 #: The settings of the issuer ``authority`` that are options of revoked_certificates.
 _CA_SETTINGS = ("key", "key_passphrase", "key_pin", "certificate", "records", "crl_days", "offline")
@@ -53,7 +48,7 @@ class SignCsr(CaErrand[Mapping[str, Any]]):
 
     @classmethod
     def perform(cls, errands: Sequence[SignCsr], supplies: Supplies) -> Sequence[Answer[Mapping[str, Any]]]:
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import signed_certificates
+        from .._tasks import signed_certificates
 
         play = supplies.play
         csrs = list(dict.fromkeys(errand.csr for errand in errands))
@@ -126,8 +121,8 @@ class RevokeAtDeclaredCa(CaErrand[TaskResult]):
 
     @classmethod
     def perform(cls, errands: Sequence[RevokeAtDeclaredCa], supplies: Supplies) -> Sequence[Answer[TaskResult]]:
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import revoked_certificates
+        from .._ansible.ca_inventory import InventoryCa
+        from .._tasks import revoked_certificates
 
         [errand] = errands
         ca = InventoryCa(**errand.ca)
@@ -154,8 +149,8 @@ class ReadTrust(CaErrand[Mapping[str, Any]]):
 
     @classmethod
     def perform(cls, errands: Sequence[ReadTrust], supplies: Supplies) -> Sequence[Answer[Mapping[str, Any]]]:
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import revoked_certificates
+        from .._ansible.ca_inventory import InventoryCa
+        from .._tasks import revoked_certificates
 
         ca = InventoryCa(**errands[0].ca)
         options = {name: value for name, value in ca.options.items() if value not in (None, "")}
@@ -179,8 +174,8 @@ class RenewNeededCrl(CaErrand[TaskResult]):
 
     @classmethod
     def perform(cls, errands: Sequence[RenewNeededCrl], supplies: Supplies) -> Sequence[Answer[TaskResult]]:
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import revoked_certificates
+        from .._ansible.ca_inventory import InventoryCa
+        from .._tasks import revoked_certificates
 
         ca = InventoryCa(**errands[0].ca)
         needed = {ca_id for errand in errands for ca_id in errand.needed}
@@ -321,7 +316,7 @@ class RunRevocationTasks(HostErrand[None]):
     @classmethod
     def perform(cls, errands: Sequence[RunRevocationTasks], supplies: Supplies) -> Sequence[Answer[None]]:
         """Note the revocation at once, so that a run that is interrupted later does not repeat it."""
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import issuer_revocation
+        from .._tasks import issuer_revocation
 
         [errand] = errands
         options = {"issuer": supplies.issuer, **supplies.select_vault()}

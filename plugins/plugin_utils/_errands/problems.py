@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _remedies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import repeated_failures
+from ...module_utils import _remedies
+from ...module_utils._errors import KeyopsError
+from ...module_utils._protocol.common import TaskResult
+from .._ansible import repeated_failures
 
 
 class Problem(TypedDict):

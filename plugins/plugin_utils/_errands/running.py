@@ -10,18 +10,13 @@ import dataclasses
 from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import HostUnreachable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Board
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import (
-    Answer,
-    CaErrand,
-    HostErrand,
-    Supplies,
-)
+from ...module_utils._errors import HostError, KeyopsError
+from ...module_utils._formats.names import escape_controls
+from .._ansible import quoted_variables
+from .._ansible.lifecycle_action import HostUnreachable
+from . import problems
+from .board import Board
+from .errand import Answer, CaErrand, HostErrand, Supplies
 
 
 class CaVisit(TypedDict):

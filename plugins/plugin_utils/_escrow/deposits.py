@@ -11,12 +11,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import DepositReceipt
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, VaultForbidden
+from ...module_utils._formats import canonical, paths
+from ...module_utils._formats.record import Record
+from ...module_utils._statements.deposit_statement import DepositReceipt
+from .._vault import numbered, paging
+from .._vault.contract import Vault
 
 _VERSION = "keyops-deposit-index/1"
 #: The number of keys in one page of an index, which keeps the page small enough for every vault backend.

@@ -16,9 +16,9 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, times
+from ...module_utils import _algorithms
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import names, times
 
 #: The most characters in any text, and in a short name such as a usage.
 _MAX_TEXT_LENGTH = 8192

@@ -27,19 +27,17 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-    build_predecessor_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import host_rows
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._errors import AlgorithmUnavailable
+from ...module_utils._keys import token_facts
+from ...module_utils._protocol import private_key_info as protocol
+from ...module_utils._stores.location import KeyLocation, build_predecessor_name
+from .._disks import volume_reports
+from .._items import declarations
+from .._items.declarations import UNDECLARED, Declaration
+from .._ledger import certificate_chains
+from . import host_rows
+from .survey import (
     AbsentKey,
     Extent,
     HostSurvey,
@@ -52,9 +50,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     ObservedValidity,
     UnreadableKey,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import UNDECLARED, Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
 
 #: A SHA-256 digest in hexadecimal, such as a key ID.
 _SHA256_HEX = re.compile(r"[0-9a-f]{64}")

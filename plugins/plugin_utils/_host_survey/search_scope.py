@@ -10,12 +10,9 @@ import os
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
-    NearKeyItem,
-    SearchOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
+from ...module_utils._protocol.private_key_info import NearKeyItem, SearchOptions
+from ...module_utils._stores.location import KeyLocation
+from .._items import key_schema
 
 
 def drop_other_options(options: Mapping[str, Any]) -> dict[str, Any]:

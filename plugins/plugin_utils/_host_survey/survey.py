@@ -17,17 +17,12 @@ import os
 from dataclasses import dataclass, field
 from typing import NoReturn
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import IN_CONFIGURATION, TSS2
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    AGE,
-    KeyLocation,
-    build_predecessor_name,
-    build_successor_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.volume_reports import VolumeReport
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Chain
+from ...module_utils._protocol.private_key_info import IN_CONFIGURATION, TSS2
+from ...module_utils._stores.location import AGE, KeyLocation, build_predecessor_name, build_successor_name
+from .._disks.volume_reports import VolumeReport
+from .._items import declarations
+from .._items.declarations import Declaration
+from .._ledger.certificate_chains import Chain
 
 _MAX_ERROR_LENGTH = 1000
 

@@ -8,19 +8,19 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import KEY_ID_BY_HAND
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import WORK_DIRECTORY
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import IdentifiedKey, NotSearched
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import stolen_disk_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import RevocationStatus
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_owner_option
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ...module_utils._errors import OptionError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._fs import safe_files
+from ...module_utils._keys.identity import KEY_ID_BY_HAND
+from ...module_utils._protocol._people_keys import WORK_DIRECTORY
+from .._archive import age_identities
+from .._host_survey.survey import IdentifiedKey, NotSearched
+from .._ledger.commands import format_owner_option
+from .._status.assessment import Recoverability
+from .._status.survey import Survey
+from . import stolen_disk_keys
+from .revocations import RevocationStatus
+from .stolen_copies import FleetCopies
 
 #: A heading and its lines.
 Section = tuple[str, Sequence[str]]

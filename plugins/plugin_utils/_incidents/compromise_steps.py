@@ -8,17 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
-    IdentifiedKey,
-    NotSearched,
-    UnreadableKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys, stolen_copies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import describe_copies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
+from ...module_utils._algorithms import is_post_quantum
+from ...module_utils._formats.names import join_first
+from ...module_utils._remedies import offer
+from .._host_survey.survey import IdentifiedKey, NotSearched, UnreadableKey
+from . import host_keys, stolen_copies
+from .compromise_report import describe_copies
+from .stolen_copies import FleetCopies
 
 #: The report names all hosts in its sections.
 _MAX_NAMED_HOSTS = 10

@@ -18,31 +18,27 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
-    owner_keys,
-    remaining_copies,
-    revocations,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.compromise_report import Section
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys, OwnerKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.remaining_copies import Copy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, owner_spellings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import SUCCESSOR_SUFFIX
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_names import Owner
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._disks import locations
+from ...module_utils._errors import OptionError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.incidents import IncidentOptions
+from ...module_utils._remedies import offer
+from ...module_utils._stores import spellings
+from ...module_utils._stores.location import KeyLocation
+from .._ledger import owner_names, owner_spellings, standing
+from .._ledger.commands import format_command
+from .._ledger.entries import departures
+from .._ledger.entries.owner_notes import SUCCESSOR_SUFFIX
+from .._ledger.owner_names import Owner
+from .._log.task_log import TaskLog
+from .._owners import certified_names
+from .._owners.declared_owners import OwnedItem
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest
+from . import owner_keys, remaining_copies, revocations
+from .compromise_report import Section
+from .owner_keys import KnownKeys, OwnerKeys
+from .remaining_copies import Copy
 
 _ACTION = "departure"
 _PASSED_ON = "Now another owner's; rotate any key that the person could have copied"

@@ -16,20 +16,14 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    ca_notes,
-    holders,
-    holdings,
-    key_movements,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._keys import reference
+from .._ansible.hsm_keys import SharedKey
+from .._ledger import ca_notes, holders, holdings, key_movements, standing
+from .._ledger.entries.key_notes import KnownCertificate
+from .._ledger.key_evidence import KeyEvidence
+from .._status.survey import Survey
+from .._vault.contract import Vault
 
 #: The reason why a key that someone else has does not end with its host.
 DELIVERED = "the key was exported or delivered"

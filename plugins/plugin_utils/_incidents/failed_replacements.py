@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
+from .._ansible import quoted_variables
 
 
 def describe(variables: Mapping[str, Any]) -> dict[str, object]:

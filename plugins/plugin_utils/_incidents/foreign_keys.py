@@ -22,19 +22,19 @@ from collections.abc import Callable, Collection, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.retiring_keys import KeyToRemove
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.unseen_hosts import ReadDeclared
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.holders import Holding
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives, KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import format_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import HostError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol import host_retirement as protocol
+from ...module_utils._remedies import offer
+from .._host_survey.survey import HostSurvey
+from .._ledger import holders, holdings, standing
+from .._ledger.holders import Holding
+from .._ledger.key_evidence import Archives, KeyEvidence
+from .._removal.token_removal import format_hosts
+from .._vault.contract import Vault
+from . import host_keys
+from .retiring_keys import KeyToRemove
+from .unseen_hosts import ReadDeclared
 
 
 @dataclass(frozen=True)

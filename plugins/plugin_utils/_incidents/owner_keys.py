@@ -19,17 +19,12 @@ from collections.abc import Iterable, Sequence, Set
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    owner_spellings,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.ownerships import Ownerships
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import (
-    Certificate,
-    parse_unexpired,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.certified_names import CertifiedNames
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
+from .._ledger import owner_spellings
+from .._ledger.ownerships import Ownerships
+from .._ledger.unexpired_certificates import Certificate, parse_unexpired
+from .._owners import certified_names
+from .._owners.certified_names import CertifiedNames
+from .._owners.declared_owners import OwnedItem
 
 
 class KnownKeys(Ownerships):

@@ -13,14 +13,11 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import (
-    SUCCESSOR_SUFFIX,
-    Ownership,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._stores.location import KeyLocation
+from .._ledger.entries.owner_notes import SUCCESSOR_SUFFIX, Ownership
+from .._ledger.key_evidence import KeyEvidence
+from .._vault.contract import Vault
+from .owner_keys import KnownKeys
 
 
 @dataclass(frozen=True, order=True)

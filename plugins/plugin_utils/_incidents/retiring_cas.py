@@ -13,19 +13,14 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
-    Ban,
-    OperatorRequest,
-    RemovalEvidence,
-    RetiredHolder,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_evidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.retiring_keys import KeyToRemove
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import UNDECLARED, Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._key_access import removal_reasons
+from ...module_utils._key_access.removal_evidence import Ban, OperatorRequest, RemovalEvidence, RetiredHolder
+from ...module_utils._remedies import offer
+from ...module_utils._usage import ca_evidence
+from .._items.declarations import UNDECLARED, Declaration
+from .._ledger import standing
+from .._vault.contract import Vault
+from .retiring_keys import KeyToRemove
 
 #: Why the certificates of a key that stays are not revoked.
 OUTLIVING = "the CA's key stays, and other certificates may depend on it"

@@ -10,18 +10,16 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, NotArchivedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import OldKeyRow, Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import AGE, PREDECESSOR, TSS2
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._errors import KeyopsError, NotArchivedRefused
+from ...module_utils._formats import age_locations
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._key_access.key_removal import Removal
+from ...module_utils._protocol.host_retirement import OldKeyRow, Row
+from ...module_utils._protocol.private_key_info import AGE, PREDECESSOR, TSS2
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._host_survey.survey import (
     AbsentKey,
     Extent,
     HostSurvey,
@@ -30,13 +28,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.surv
     UnreadableKey,
     reject_unknown,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import host_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import explanations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._items.declarations import Declaration
+from .._ledger import slot_notes, standing
+from .._removal import removal_check
+from .._status import explanations
+from .._status.survey import Survey
+from .._vault.contract import Vault
+from . import host_keys
 
 
 @dataclass(frozen=True)

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import ending_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._ledger import people
+from .._ledger.person import Delivery
+from .._status.survey import Survey
+from .._vault.contract import Vault
+from . import ending_keys
 
 #: A part of the path of every key that a station generates.
 _WORK_DIRECTORY = "/people/work/"

@@ -10,19 +10,16 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    unexpired_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, reported_revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import OptionError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._keys import pem
+from ...module_utils._remedies import offer
+from .._ledger import certificate_standing, unexpired_certificates
+from .._ledger.entries import key_notes, reported_revocations
+from .._ledger.entries.key_notes import KnownCertificate
+from .._ledger.unexpired_certificates import Certificate
+from .._status.survey import Survey
+from .._vault.contract import Vault
 
 _DECLARE_FORMER = (
     "If a former CA of yours has issued one, declare its item again. Another former issuer must be named as an issuer "

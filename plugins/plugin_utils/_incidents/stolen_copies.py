@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import (
+from ...module_utils._stores import spellings
+from .._host_survey.survey import (
     AbsentKey,
     Extent,
     HostSurvey,

@@ -14,17 +14,17 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import headers, locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import Volume
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import slot_checks, volume_reports
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.banned_slots import BannedSlots
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import FORMER, VALID, SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._disks import headers, locations
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.disk_keys import Volume
+from ...module_utils._remedies import offer
+from .._disks import slot_checks, volume_reports
+from .._disks.banned_slots import BannedSlots
+from .._host_survey.survey import HostSurvey
+from .._ledger import slot_notes, standing
+from .._ledger.slot_notes import FORMER, VALID, SlotNote
+from .._status.survey import Survey
+from .._vault.contract import Vault
 
 
 @dataclass(frozen=True)

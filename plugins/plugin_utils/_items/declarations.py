@@ -20,17 +20,12 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import (
-    key_schema,
-    short_form,
-    typed,
-    unknown_names,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import DeclaredKey
+from ...module_utils import _options
+from ...module_utils._algorithms import NONSIGNING
+from ...module_utils._errors import OptionError
+from ...module_utils._stores.location import KeyLocation
+from . import key_schema, short_form, typed, unknown_names
+from .key_schema import DeclaredKey
 
 #: The options that decide which modules receive an item. Those modules normalize the others.
 _SELECTING_OPTIONS = {

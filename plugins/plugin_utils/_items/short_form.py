@@ -15,12 +15,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.purpose_profiles import PROFILES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed, typed_values, unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.key_schema import PURPOSES, DeclaredKey
+from ...module_utils import _algorithms, _options
+from ...module_utils._errors import OptionError
+from ...module_utils._stores.location import KeyLocation
+from ...module_utils._usage.purpose_profiles import PROFILES
+from . import typed, typed_values, unknown_names
+from .key_schema import PURPOSES, DeclaredKey
 
 #: The only purposes that one key can combine.
 _TLS = ["tls_server", "tls_client"]
@@ -132,7 +132,7 @@ def _build_request(item: Mapping[str, Any], purposes: list[str]) -> dict[str, An
         request = {"subject": unknown_names.UNKNOWN, "subject_alt_name": unknown_names.UNKNOWN, **request}
     elif item.get("names") and not _is_absent(item):
         # Not at the top: loading X.509 support takes about 50 ms.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import purpose_names
+        from . import purpose_names
 
         names = purpose_names.read(item["names"], purposes[0])
         if "subject" not in request:

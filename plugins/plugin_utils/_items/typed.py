@@ -18,14 +18,14 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
+from ...module_utils import _options
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol.common import ArgumentSpec
 
 # Every action and filter that reads keys imports this file, and so knows the kinds of all registered stores.
 # pylint: disable-next=unused-import
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry  # noqa: F401
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed_values
+from ...module_utils._stores import registry  # noqa: F401
+from . import typed_values
 
 #: The maximum number of errors in one message.
 _MAX_REPORTED_ERRORS = 5

@@ -11,9 +11,9 @@ from collections.abc import Callable, Mapping
 from datetime import datetime, timezone
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import quote_value
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import periods, times
+from ...module_utils._masking import quote_value
 
 Warn = Callable[[str], None]
 

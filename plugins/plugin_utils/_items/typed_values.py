@@ -15,13 +15,13 @@ import unicodedata
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import quote_value
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ALGORITHMS
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import EXTENDED_KEY_USAGES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import typed_times
+from ...module_utils._errors import OptionError
+from ...module_utils._keys import pem
+from ...module_utils._masking import quote_value
+from ...module_utils._options import ALGORITHMS
+from ...module_utils._protocol.common import ArgumentSpec
+from ...module_utils._usage.usages import EXTENDED_KEY_USAGES
+from . import typed_times
 
 _LINE_ENDS = "\r\n"
 _SURROGATE = re.compile("[\ud800-\udfff]")

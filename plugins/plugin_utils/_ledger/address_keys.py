@@ -16,16 +16,12 @@ from dataclasses import dataclass, field
 from functools import cache, partial
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    holders,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import address_hosts, observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import ObservedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import times
+from .._vault.contract import Vault
+from . import certificate_standing, holders, standing
+from .entries import address_hosts, observed_keys
+from .entries.observed_keys import ObservedKeys
+from .key_evidence import KeyEvidence
 
 #: Every host compares itself with the first hosts of an address, so a difference is found at a constant cost per host.
 _MAX_COMPARED_HOSTS = 3

@@ -14,10 +14,10 @@ import datetime
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences, agent_proofs
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import times
+from ...module_utils._statements.proof_statement import Proof
+from .._vault.contract import Vault
+from .entries import absences, agent_proofs
 
 #: How long a passed proof remains valid.
 PROOF_VALIDITY = datetime.timedelta(days=183)

@@ -13,13 +13,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._statements import event_statement
+from ...module_utils._statements.event_statement import Event
+from .._vault import paging
+from .._vault.contract import Vault
+from .entries import notes
 
 _FORMAT = "keyops-alarm/1"
 #: The actions whose alarm events are about signing. The alarm event of a compromise is about theft.

@@ -9,14 +9,8 @@ from __future__ import annotations
 import enum
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    destroyed_archives,
-    freeze_standing,
-    key_marks,
-    records,
-    write_offs,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._vault.contract import Vault
+from . import destroyed_archives, freeze_standing, key_marks, records, write_offs
 
 #: Up to this many keys are looked up one by one. For more, a listing of each kind of note costs less.
 _MAX_KEYS_TO_LOOK_UP = 32

@@ -11,14 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    certificates_in_use,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.observed_standing import NotedStates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._vault.contract import Vault
+from . import certificate_standing, certificates_in_use, standing
+from .entries import observed_keys
+from .observed_standing import NotedStates
 
 
 class CaDependence:

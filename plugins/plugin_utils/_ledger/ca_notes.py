@@ -13,16 +13,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import KEY_COMPROMISE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, revoked_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ...module_utils._ca.ca_records import KEY_COMPROMISE
+from ...module_utils._errors import FormatError, VaultError
+from ...module_utils._formats import canonical
+from ...module_utils._keys import identity
+from ...module_utils._usage import certificate_reading
+from .._vault.contract import Vault
+from .._vault.open import EmptyVault
+from . import certificate_chains, signing_register
+from .entries import key_notes, revoked_cas
+from .entries.key_notes import KnownCertificate
 
 
 def record_stolen(vault: Vault, key_ids: Collection[str], certificates: Iterable[bytes]) -> None:

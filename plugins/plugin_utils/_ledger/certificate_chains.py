@@ -10,13 +10,13 @@ import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from ...module_utils._ca import ca_replies
+from ...module_utils._discovery import describe
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical
+from ...module_utils._keys import certificate_parts, der
+from ...module_utils._usage import certificate_reading
+from ...module_utils._usage.key_evidence import CertificateFacts
 
 _IDENTIFIER_SIZE = 20
 #: These limit what a host can have stored and looked up for one certificate.

@@ -29,26 +29,17 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unexpired_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import (
-    Chain,
-    Link,
-    compute_identifiers,
-    read_ca_id,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    key_notes,
-    reported_revocations,
-    revoked_cas,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._discovery import describe
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical, paths, times
+from ...module_utils._keys import identity
+from ...module_utils._usage import certificate_reading
+from .._vault import paging
+from .._vault.contract import Vault
+from . import standing, unexpired_certificates
+from .certificate_chains import Chain, Link, compute_identifiers, read_ca_id
+from .entries import key_notes, reported_revocations, revoked_cas
+from .entries.key_notes import KnownCertificate
 
 
 class RevocationCause(enum.Enum):

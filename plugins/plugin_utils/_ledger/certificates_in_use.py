@@ -17,34 +17,21 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    delivered_certificates,
-    exported_certificates,
-    records,
-    unexpired_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    delivered_cas,
-    observed_keys,
-    person_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.delivered_cas import CaUse
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
-    Certificate,
-    ObservedKeys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.exported_certificates import ExportedCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.observed_standing import WITHDRAWN, NotedStates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._delivery import key_certificates
+from ...module_utils._discovery import describe
+from ...module_utils._formats import canonical, paths
+from ...module_utils._keys import pem
+from ...module_utils._usage.key_evidence import CertificateFacts
+from .._vault.contract import Vault
+from . import certificate_standing, delivered_certificates, exported_certificates, records, unexpired_certificates
+from .certificate_chains import Leaf
+from .entries import delivered_cas, observed_keys, person_notes
+from .entries.delivered_cas import CaUse
+from .entries.observed_keys import Certificate, ObservedKeys
+from .exported_certificates import ExportedCertificate
+from .observed_standing import WITHDRAWN, NotedStates
+from .people import People
+from .person import DeliveredKey, Person
 
 #: The playbooks that deliver keys.
 PEOPLE = "people"

@@ -12,18 +12,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    destroyed_archives,
-    records,
-    retired_revisions,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record
+from ...module_utils._membership import successions
+from .._vault import numbered
+from .._vault.contract import Vault
+from . import destroyed_archives, records, retired_revisions
+from .records import ValidRevisions
 
 #: The number of keys whose records are read at once.
 _KEYS_PER_BATCH = 256

@@ -17,20 +17,20 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TypedDict, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, ObjectNotFound, RecoveryError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, destroyed_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import collect_agent_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
+from ...module_utils._errors import FormatError, ObjectNotFound, RecoveryError
+from ...module_utils._formats import canonical, paths, times
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._formats.record import Record, RecordedGroup
+from ...module_utils._remedies import offer
+from ...module_utils._statements import decision_statement
+from ...module_utils._statements.codec import check_reason
+from ...module_utils._statements.decision_statement import Decision, Target
+from ...module_utils._statements.quorum import Poll, count_votes
+from .._vault import numbered, paging
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest_stored
+from . import current_revisions, destroyed_archives
+from .records import collect_agent_ids
 
 _HOLD_FORMAT = "keyops-hold/1"
 _HOLD_FIELDS = {"key_id": str, "number": int, "reason": str, "decision_id": str, "created": str}

@@ -12,14 +12,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_chains, key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._delivery import key_certificates
+from ...module_utils._formats.record import Record
+from ...module_utils._keys import pem
+from ...module_utils._recovery import archived_certificates
+from ...module_utils._usage.key_evidence import CertificateFacts
+from .._vault.contract import Vault
+from . import records
+from .entries import ca_chains, key_notes
 
 
 def find(vault: Vault, key_ids: Collection[str]) -> dict[str, list[str]]:

@@ -14,15 +14,11 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DestroyedRefused,
-    FormatError,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import DestroyedRefused, FormatError, VaultForbidden
+from ...module_utils._formats import canonical, paths, times
+from ...module_utils._remedies import offer
+from .._vault.contract import Vault
+from . import records, stored_shares
 
 _MARKER_FORMAT = "keyops-destroyed/1"
 _MARKER_FIELDS = {"key_id": str, "decision_id": str, "created": str}

@@ -14,19 +14,14 @@ import enum
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    holdings,
-    key_movements,
-    location_notes,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import age_locations
+from ...module_utils._formats.record import Record
+from ...module_utils._statements.event_statement import Event
+from ...module_utils._stores import spellings
+from ...module_utils._stores.location import KeyLocation
+from .._vault.contract import Vault
+from . import holdings, key_movements, location_notes, standing
+from .entries import observed_keys
 
 #: Key IDs by host and location.
 FleetKeys = Mapping[str, Mapping[str, str]]

@@ -13,16 +13,16 @@ import contextlib
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_keys, owner_spellings, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._discovery import describe
+from ...module_utils._errors import FormatError
+from ...module_utils._protocol.descriptions import CertificateDescription
+from ...module_utils._statements.event_statement import Event
+from ...module_utils._usage import certificate_reading
+from .._log import event_index
+from .._vault.contract import Vault
+from . import known_keys, owner_spellings, records
+from .certificate_chains import Leaf
+from .key_evidence import Archives
 
 _OWNER_PREFIX = "key owner "
 _REMOVED_PREFIX = "removed: "

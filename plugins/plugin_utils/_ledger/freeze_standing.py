@@ -20,23 +20,19 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import Freeze
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.revisions import can_reach_quorum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes, has_voted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import (
-    RecordProblem,
-    RevisionOrProblem,
-    RevisionsByKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._formats import freeze as freeze_format
+from ...module_utils._formats import paths
+from ...module_utils._formats.freeze import Freeze
+from ...module_utils._formats.record import Record
+from ...module_utils._recovery.revisions import can_reach_quorum
+from ...module_utils._remedies import offer
+from ...module_utils._statements import lift_statement
+from ...module_utils._statements.quorum import Poll, count_votes, has_voted
+from .._vault.contract import Vault
+from . import current_revisions, records
+from .entries import freezes
+from .records import RecordProblem, RevisionOrProblem, RevisionsByKey
 
 
 @dataclass(frozen=True)

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.held_requests import DENIED, PENDING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import HeldRequestRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import HeldRow
+from ...module_utils._certification.held_requests import DENIED, PENDING
+from ...module_utils._protocol.archive_status import HeldRequestRow
+from ...module_utils._protocol.key_certificate import HeldRow
 
 #: The state of a pending request whose key is banned, or whose host is compromised.
 UNWANTED = "unwanted"

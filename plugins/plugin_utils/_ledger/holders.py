@@ -20,21 +20,15 @@ import os
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, can_be_shared
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, shared_key_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import (
-    Replacement,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.token_users import TokenKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import (
-    HostEvidence,
-    KeyEvidence,
-    TokenEvidence,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import age_locations
+from ...module_utils._stores import spellings
+from ...module_utils._stores.location import KeyLocation, can_be_shared
+from .._vault.contract import Vault
+from . import location_notes
+from .entries import key_notes, shared_key_hosts
+from .entries.key_notes import Replacement
+from .entries.token_users import TokenKeys
+from .key_evidence import HostEvidence, KeyEvidence, TokenEvidence
 
 
 @dataclass(frozen=True)

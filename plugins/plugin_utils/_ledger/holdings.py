@@ -14,20 +14,13 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, signing_register, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    key_notes,
-    observed_keys,
-    token_users,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import (
-    KnownCertificate,
-    Replacement,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.token_users import TokenKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._stores import spellings
+from ...module_utils._stores.location import KeyLocation
+from .._vault.contract import Vault
+from . import location_notes, signing_register, standing
+from .entries import key_notes, observed_keys, token_users
+from .entries.key_notes import KnownCertificate, Replacement
+from .entries.token_users import TokenKeys
 
 _CA_USAGE = "certificate_signing"
 

@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._vault.contract import Vault
+from . import holders, records
+from .key_evidence import KeyEvidence
+from .records import RevisionsByKey
 
 
 def list_event_keys(

@@ -19,29 +19,16 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import can_be_shared
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    key_movements,
-    location_notes,
-    records,
-    signing_register,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    key_holders,
-    key_notes,
-    observed_keys,
-    token_users,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import (
-    Replacement,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.token_users import TokenKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.standing import HostState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._formats import times
+from ...module_utils._formats.record import Record
+from ...module_utils._stores.location import can_be_shared
+from .._vault.contract import Vault
+from . import key_movements, location_notes, records, signing_register, standing
+from .entries import key_holders, key_notes, observed_keys, token_users
+from .entries.key_notes import Replacement
+from .entries.token_users import TokenKeys
+from .standing import HostState
 
 #: How far the clocks of the controllers that wrote a record and a location note may have differed.
 _MAX_CLOCK_SKEW = datetime.timedelta(days=7)

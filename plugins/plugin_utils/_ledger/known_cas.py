@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_dates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies, observed_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._ca import crl_dates
+from ...module_utils._formats import times
+from .._vault.contract import Vault
+from . import standing
+from .entries import ca_copies, observed_cas
+from .entries.ca_copies import CaCopy
 
 
 def has_had_crl(vault: Vault, ca_id: str) -> bool:

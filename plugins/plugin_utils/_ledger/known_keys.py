@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, signing_register, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._keys import identity
+from .._vault.contract import Vault
+from . import records, signing_register, standing
+from .entries import key_notes
+from .key_evidence import Archives
 
 
 def find_archived_or_registered(vault: Vault, key_ids: Collection[str]) -> set[str]:

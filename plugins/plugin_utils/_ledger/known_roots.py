@@ -13,17 +13,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes, signing_register, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_notes, observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import (
-    KnownCertificate,
-    Replacement,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_register import SigningKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, record_missing_library
+from ...module_utils._formats import x509_loading
+from ...module_utils._stores.location import KeyLocation
+from .._vault.contract import Vault
+from . import ca_notes, signing_register, standing
+from .entries import key_notes, observed_keys
+from .entries.key_notes import KnownCertificate, Replacement
+from .signing_register import SigningKey
 
 try:
     from cryptography import x509

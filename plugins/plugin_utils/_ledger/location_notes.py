@@ -22,18 +22,18 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import CONTENT_LIMIT, Vault
+from ...module_utils import _receipts
+from ...module_utils._disks.locations import is_disk
+from ...module_utils._errors import FormatError, VaultForbidden
+from ...module_utils._formats import canonical, paths, times
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._formats.record import Record
+from ...module_utils._keys import reference
+from ...module_utils._stores.location import KeyLocation
+from .._log import event_log
+from .._vault import numbered
+from .._vault.contract import CONTENT_LIMIT, Vault
+from . import records
 
 _FORMAT = "keyops-places/1"
 _FIELDS = {"number": int, "host": str, "created": str, "keys": list}

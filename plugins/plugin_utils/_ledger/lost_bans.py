@@ -12,18 +12,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import (
-    event_index,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import OptionError
+from ...module_utils._formats.names import join_first
+from ...module_utils._remedies import offer
+from ...module_utils._statements.event_statement import Event
+from .._log import event_index
+from .._log.task_log import TaskLog
+from .._vault.contract import Vault
+from . import standing
 
 _ACTION = "merge"
 _LOST = "ban not restored"

@@ -9,14 +9,11 @@ from __future__ import annotations
 import datetime
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import CrlDates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas, observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
-    ObservedKey,
-    ObservedKeys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import times
+from ...module_utils._protocol.key_services import CrlDates
+from .._vault.contract import Vault
+from .entries import observed_cas, observed_keys
+from .entries.observed_keys import ObservedKey, ObservedKeys
 
 
 def record(vault: Vault | None, host: str, crls_by_key: Mapping[str, Mapping[str, CrlDates]]) -> list[str]:

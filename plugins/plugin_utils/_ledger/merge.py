@@ -17,28 +17,14 @@ from dataclasses import dataclass, field
 from functools import partial
 from itertools import chain, groupby
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Kind, Merge
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging import (
-    archive_rules,
-    logs,
-    note_rules,
-    verified_rules,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.comparison import Comparison, split_pages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import (
-    Omission,
-    Outcome,
-    Reason,
-    Restoration,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import (
-    carried,
-    numbered,
-    paging,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths
+from .._vault import carried, numbered, paging
+from .._vault.contract import Vault
+from . import kinds
+from .kinds import Kind, Merge
+from .merging import archive_rules, logs, note_rules, verified_rules
+from .merging.comparison import Comparison, split_pages
+from .merging.outcomes import Omission, Outcome, Reason, Restoration
 
 #: A rule gets the paths at which the vaults differ: a page of single objects, or those of one series in order.
 _RULES: Mapping[Merge, Callable[[Comparison, Kind, Sequence[str]], Iterator[Outcome]]] = {

@@ -11,17 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    replaced_keys,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
-    ObservedKey,
-    ObservedKeys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._vault.contract import Vault
+from . import certificate_standing, replaced_keys, standing
+from .entries import observed_keys
+from .entries.observed_keys import ObservedKey, ObservedKeys
 
 #: The host is retired or compromised, or the owner of a key without services has left. Nothing is to be renewed.
 WITHDRAWN = "withdrawn"

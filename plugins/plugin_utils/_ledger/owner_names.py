@@ -16,13 +16,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.person_names import Names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import OptionError
+from ...module_utils._formats.names import join_first
+from ...module_utils._remedies import offer
+from .._vault.contract import Vault
+from . import owner_spellings, standing
+from .entries import person_names
+from .entries.person_names import Names
 
 _MAX_NAMED = 10
 

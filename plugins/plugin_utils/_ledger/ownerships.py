@@ -15,24 +15,13 @@ from collections.abc import Collection, Mapping, Set
 from dataclasses import replace
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    holdings,
-    key_movements,
-    owner_spellings,
-    records,
-    signing_register,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    key_notes,
-    observed_keys,
-    owner_notes,
-    person_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import Ownership
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._stores import spellings
+from ...module_utils._stores.location import KeyLocation
+from .._vault.contract import Vault
+from . import holdings, key_movements, owner_spellings, records, signing_register
+from .entries import key_notes, observed_keys, owner_notes, person_notes
+from .entries.owner_notes import Ownership
+from .key_evidence import KeyEvidence
 
 
 class Ownerships:

@@ -10,10 +10,10 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import delivered_cas, person_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._vault.contract import Vault
+from . import certificate_standing, standing
+from .entries import delivered_cas, person_notes
+from .person import DeliveredKey, Delivery, Person
 
 
 @dataclass(frozen=True)

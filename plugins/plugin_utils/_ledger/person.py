@@ -18,10 +18,10 @@ import posixpath
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Chain
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
+from ...module_utils._algorithms import SIGNING
+from . import owner_spellings
+from .certificate_chains import Chain
+from .held_request import HeldRequest
 
 #: The reasons for a revocation, as the issuers take them.
 KEY_COMPROMISE = "keyCompromise"

@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections.abc import Collection
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths
+from .._vault.contract import Vault
+from .entries import notes
 
 #: The numbers that the search for the end of a host's journal tries first, once the host has certificates.
 _FIRST_PROBES = (1, 2, 3, 4)

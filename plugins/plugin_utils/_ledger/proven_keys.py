@@ -13,14 +13,14 @@ import contextlib
 from collections.abc import Collection, Iterator
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, RecoveryError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives, KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, RecoveryError
+from ...module_utils._formats import paths
+from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._statements import request_statement
+from .._vault import paging
+from .._vault.contract import Vault
+from . import holdings, signing_register
+from .key_evidence import Archives, KeyEvidence
 
 _PAGE_SIZE = 1000
 

@@ -18,21 +18,16 @@ from functools import partial
 from itertools import chain, groupby, islice
 from typing import Union
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    ObjectNotFound,
-    RecordMismatch,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
+from ...module_utils._errors import FormatError, ObjectNotFound, RecordMismatch, VaultForbidden
+from ...module_utils._formats import paths, record
+from ...module_utils._formats.record import Record, RecordedAgent
+from ...module_utils._recovery import revisions
+from ...module_utils._remedies import offer
+from ...module_utils._statements.deposit_statement import Manifest
+from .._vault import numbered, paging
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest_stored
+from . import stored_shares
 
 #: The number of keys whose records are read at once.
 _KEYS_PER_BATCH = 500

@@ -14,11 +14,11 @@ import datetime
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import paths, times
+from .._vault import paging
+from .._vault.contract import Vault
+from .entries import notes
 
 PERIOD = datetime.timedelta(days=14)
 _WAIT_FORMAT = "keyops-retirement-wait/1"

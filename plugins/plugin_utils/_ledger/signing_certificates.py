@@ -12,17 +12,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading, usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, records, unexpired_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    freezes,
-    key_notes,
-    reported_revocations,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import canonical
+from ...module_utils._usage import certificate_reading, usages
+from .._log.task_log import TaskLog
+from .._vault.contract import Vault
+from . import alarms, records, unexpired_certificates
+from .entries import freezes, key_notes, reported_revocations
+from .unexpired_certificates import Certificate
 
 
 def find(vault: Vault, host: str, key_ids: Collection[str], accepted: Iterable[str] = ()) -> list[Certificate]:

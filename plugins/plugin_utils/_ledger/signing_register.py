@@ -22,19 +22,15 @@ import contextlib
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    FormatError,
-    PossessionNotProven,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import curve25519, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import AlgorithmUnavailable, FormatError, PossessionNotProven
+from ...module_utils._formats import canonical, paths, times
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._keys import curve25519, identity
+from ...module_utils._statements import signing_proof
+from .._log import event_log
+from .._log.task_log import TaskLog
+from .._vault import paging
+from .._vault.contract import Vault
 
 VERSION = "keyops-signing-key/1"
 _PAGE_SIZE = 1000

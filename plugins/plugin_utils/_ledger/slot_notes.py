@@ -14,12 +14,12 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from typing import get_type_hints
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.notes import hash_host
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical, paths, times
+from ...module_utils._formats.canonical import check_digest
+from .._vault import journal
+from .._vault.contract import Vault
+from .entries.notes import hash_host
 
 VALID = "valid"
 STALE = "stale"

@@ -20,22 +20,14 @@ import datetime
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, FormatError, HostRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-    departures,
-    host_states,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.host_states import (
-    COMPROMISED,
-    REBUILT,
-    RETIRED,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import BannedRefused, FormatError, HostRefused
+from ...module_utils._formats import paths, times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._remedies import offer
+from .._vault import paging
+from .._vault.contract import Vault
+from .entries import bans, departures, host_states
+from .entries.host_states import COMPROMISED, REBUILT, RETIRED
 
 _REBUILT_ARGUMENTS = "-e keyops_rebuilt=true -e keyops_reason=REASON"
 _PAGE_SIZE = 1000

@@ -15,20 +15,15 @@ import datetime
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    MissingLibrary,
-    OptionError,
-    RecoveryGroupError,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import MissingLibrary, OptionError, RecoveryGroupError, VaultForbidden
+from ...module_utils._formats import paths, x509_loading
+from ...module_utils._keys import public_keys
+from ...module_utils._protocol.common import GroupOption
+from ...module_utils._sealing.sealed_keys import RecoveryGroup
+from .._vault.contract import Vault
 
 if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
+    from ...module_utils._sealing.post_quantum_layer import KemRecipient
 
 
 def find(vault: Vault, object_paths: Iterable[str]) -> frozenset[str]:
@@ -144,7 +139,7 @@ def _drop_unsupported_recipients(recipients: dict[str, KemRecipient]) -> tuple[d
     if not recipients:
         return recipients, []
     # Imported here, because the post-quantum modules take about 30 ms to load.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_keys
+    from ...module_utils._sealing import post_quantum_keys
 
     try:
         post_quantum_keys.import_library()
@@ -161,7 +156,7 @@ def _require_issued_by_agent(certificate: bytes, where: str, signing_certificate
     CA vouches for the subject.
     """
     # Imported here, because X.509 support takes up to 100 ms to load, and readers of shares do not need it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
+    from ...module_utils._keys import certificate_signature
 
     parsed = x509_loading.load_certificate(certificate)
     signing_key = public_keys.load_from_certificate(signing_certificate)
@@ -187,7 +182,7 @@ def read_recipient(
         OptionError: The text is not an ML-KEM certificate, or the certificate is unsuitable.
     """
     # Imported here, because the post-quantum modules take about 30 ms to load.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
+    from ...module_utils._sealing import post_quantum_layer
 
     certificate = post_quantum_layer.read_certificate(text, where, now)
     if signing_certificate:
@@ -203,7 +198,7 @@ def add_layers(objects: Mapping[str, bytes], recipients: Mapping[str, KemRecipie
     if not recipients:
         return dict(objects)
     # Imported here, because the post-quantum modules take about 30 ms to load.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
+    from ...module_utils._sealing import post_quantum_layer
 
     layered: dict[str, bytes] = {}
     for path, content in objects.items():

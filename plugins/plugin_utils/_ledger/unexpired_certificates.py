@@ -9,15 +9,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.descriptions import CertificateDescription
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._discovery import describe
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical, times
+from ...module_utils._protocol.descriptions import CertificateDescription
+from ...module_utils._usage import certificate_reading
+from .._vault.contract import Vault
+from . import known_keys
+from .entries.key_notes import KnownCertificate
+from .key_evidence import Archives
 
 
 @dataclass(frozen=True)

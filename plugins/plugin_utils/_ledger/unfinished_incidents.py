@@ -21,22 +21,14 @@ from collections.abc import Collection, Iterator, Mapping, Set
 from dataclasses import dataclass, replace
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    holders,
-    holdings,
-    key_movements,
-    signing_register,
-    standing,
-    unexpired_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures, person_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives, KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import AlgorithmUnavailable
+from ...module_utils._keys import reference
+from .._vault.contract import Vault
+from . import certificate_standing, holders, holdings, key_movements, signing_register, standing, unexpired_certificates
+from .certificate_chains import Leaf
+from .entries import departures, person_notes
+from .key_evidence import Archives, KeyEvidence
+from .unexpired_certificates import Certificate
 
 
 class Task(enum.Enum):

@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import open_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.open_requests import OpenRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats.names import escape_controls
+from .._vault.contract import Vault
+from .entries import open_requests
+from .entries.open_requests import OpenRequest
+from .person import Delivery
 
 
 def find_of_hosts(vault: Vault, hosts: Iterable[str]) -> list[OpenRequest]:

@@ -14,20 +14,17 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError, PostQuantumLayerRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import (
-    find_successor,
-    get_group_id,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import OpenRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import CompletionOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import has_voted, would_reach_quorum
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+from ...module_utils._errors import PolicyError, PostQuantumLayerRefused
+from ...module_utils._formats import times
+from ...module_utils._formats.record import RecordedAgent
+from ...module_utils._membership.successions import find_successor, get_group_id
+from ...module_utils._protocol.archive_status import OpenRow
+from ...module_utils._protocol.handover_completion import CompletionOptions
+from ...module_utils._remedies import offer
+from ...module_utils._statements.letter_statement import Addressee, Step
+from ...module_utils._statements.quorum import has_voted, would_reach_quorum
+from .._approvals import stored_requests
+from .._ledger import (
     agent_standing,
     alarms,
     current_revisions,
@@ -38,32 +35,23 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     slot_notes,
     standing,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
-    blocking_keys,
-    change_plan,
-    former_quorums,
-    retirement,
-    revision_retiring,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import DesiredGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_rounds import ChangeRounds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, add_due_letter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import ShareRetirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads, policy_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import group_policy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import find_kem_groups
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity, explanations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
-    DAMAGED,
-    NO_QUORUM,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, find_obsolete, read_survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._ledger.records import ValidRevisions
+from .._log import known_heads, policy_notes
+from .._membership import group_policy
+from .._membership.recorded_members import find_kem_groups
+from .._membership.roster import Agent
+from .._retention import revision_retirement
+from .._retention.revision_retirement import RevisionRetirement
+from .._status import activity, explanations
+from .._status.assessment import DAMAGED, NO_QUORUM
+from .._status.explanations import format_key_count
+from .._status.survey import Survey, find_obsolete, read_survey
+from .._vault.contract import Vault
+from . import blocking_keys, change_plan, former_quorums, retirement, revision_retiring
+from .change_plan import DesiredGroup
+from .change_rounds import ChangeRounds
+from .excerpts import DueLetters, add_due_letter
+from .retirement import ShareRetirement
 
 #: The age at which an agent's proof is requested again: half of the time for which a proof counts.
 _PROOF_INTERVAL = agent_standing.PROOF_VALIDITY / 2

@@ -24,11 +24,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import saved_mail
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import CONTENT_LIMIT
+from ...module_utils._errors import FormatError
+from ...module_utils._formats.names import join_first
+from ...module_utils._fs import safe_files
+from .._vault.contract import CONTENT_LIMIT
+from . import saved_mail
 
 LETTER = "LETTER"
 REPLY = "REPLY"

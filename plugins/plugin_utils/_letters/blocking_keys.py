@@ -11,13 +11,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence, Set
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import OutdatedGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import FROZEN, is_beyond_recovery
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ...module_utils._remedies import offer
+from .._ledger import slot_notes
+from .._ledger.records import ValidRevisions
+from .._status.assessment import FROZEN, is_beyond_recovery
+from .._status.explanations import format_key_count
+from .._status.survey import Survey
+from .change_plan import OutdatedGroup
 
 _MAX_NAMED_KEYS = 5
 

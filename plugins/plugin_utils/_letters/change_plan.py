@@ -18,23 +18,20 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from itertools import product
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RecoveryGroupError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Enrolment
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import would_reach_quorum
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import (
-    advise_declaring,
-    format_key_count,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._errors import RecoveryGroupError
+from ...module_utils._formats.record import RecordedAgent, RecordedGroup
+from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._membership.successions import GroupRef
+from ...module_utils._protocol.common import GroupOption
+from ...module_utils._remedies import offer
+from ...module_utils._sealing.sealed_keys import RecoveryAgent, RecoveryGroup
+from ...module_utils._statements.letter_statement import Enrolment
+from ...module_utils._statements.quorum import would_reach_quorum
+from .._ledger.records import ValidRevisions
+from .._membership import handovers
+from .._membership.roster import Roster
+from .._status.explanations import advise_declaring, format_key_count
+from .._vault.suggestion import suggest
 
 _get_signer_id = functools.lru_cache(maxsize=1024)(key_id_of_certificate)
 

@@ -13,22 +13,22 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef, build_new_group
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement, post_quantum_layer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Step
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import AgentChange
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, add_due_letter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import thinned_series
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import RecordedAgent
+from ...module_utils._membership import successions
+from ...module_utils._membership.successions import GroupRef, build_new_group
+from ...module_utils._remedies import offer
+from ...module_utils._sealing import layer_requirement, post_quantum_layer
+from ...module_utils._sealing.sealed_keys import RecoveryAgent
+from ...module_utils._statements.handover_statement import Handover
+from ...module_utils._statements.letter_statement import Step
+from ...module_utils._statements.successors import NewGroup, Successor
+from .._ledger.records import ValidRevisions
+from .._membership import handovers
+from .._vault import thinned_series
+from .._vault.contract import Vault
+from .change_plan import AgentChange
+from .excerpts import DueLetters, add_due_letter
 
 
 @dataclass

@@ -14,22 +14,14 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import RETIRE_REVISION
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Addressee, Step
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    alarms,
-    current_revisions,
-    decisions,
-    destroyed_archives,
-    freeze_standing,
-    records,
-    stored_shares,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CachingVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths
+from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._statements.decision_statement import RETIRE_REVISION
+from ...module_utils._statements.letter_statement import Addressee, Step
+from .._ledger import alarms, current_revisions, decisions, destroyed_archives, freeze_standing, records, stored_shares
+from .._log import event_log
+from .._vault.carried import CachingVault
+from .._vault.contract import Vault
 
 #: The number of keys whose records are parsed at once.
 _KEYS_PER_BATCH = 256

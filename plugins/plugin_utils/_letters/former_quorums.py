@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import APPROVED_FOR_DESTRUCTION
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from .._ledger import records
+from .._status.assessment import APPROVED_FOR_DESTRUCTION
+from .._status.explanations import format_key_count
+from .._status.survey import Survey
 
 
 def describe_written_off(survey: Survey, key_ids: Iterable[str]) -> list[str]:

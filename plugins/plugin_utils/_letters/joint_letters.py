@@ -16,12 +16,12 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical
+from ...module_utils._fs import safe_files
+from ...module_utils._statements.letter_statement import Letter
+from . import armour
+from .armour import Message
 
 #: The groups are the joint letter's own file name, and the number of parts.
 _FILE_NAME = re.compile(r"(.*-[0-9a-f]{12})\.[0-9a-f]{8}\.letter(?:\.\d+of(\d+))?\.txt")

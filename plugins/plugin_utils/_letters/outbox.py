@@ -16,13 +16,13 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.recovery_agents import Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import paths, times
+from ...module_utils._fs import safe_files
+from ...module_utils._fs.draft_files import NewFile
+from ...module_utils._protocol.recovery_agents import Row
+from ...module_utils._remedies import offer
+from ...module_utils._statements.letter_statement import (
     DECLINED,
     DONE,
     FAILED,
@@ -32,15 +32,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
     Step,
     hash_contents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, mailbox, stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour, excerpts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, LetterScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.joint_letters import JointFiles
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import CarriedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._approvals import disk_requests, mailbox, stored_requests
+from .._approvals.mailbox import SentLetter
+from .._ledger import decisions, records
+from .._vault.carried import CarriedVault
+from .._vault.contract import Vault
+from . import armour, excerpts
+from .armour import Message
+from .excerpts import DueLetters, LetterScope
+from .joint_letters import JointFiles
 
 #: The name of a letter's file. The groups are the first 12 digits of the letter's ID, and the number of its parts.
 _LETTER_FILE_NAME = re.compile(r".*-([0-9a-f]{12})\.letter(?:\.\d+of(\d+))?\.txt")

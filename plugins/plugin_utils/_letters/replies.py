@@ -16,15 +16,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import lru_cache, partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FormatError,
-    RecoveryError,
-    RequestMismatch,
-    SignatureInvalid,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
+from ...module_utils._errors import FileError, FormatError, RecoveryError, RequestMismatch, SignatureInvalid
+from ...module_utils._formats import canonical
+from ...module_utils._statements.letter_statement import (
     DECLINED,
     DONE,
     FAILED,
@@ -33,13 +27,13 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.lette
     hash_contents,
     verify_answer,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.armour import Message
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import thinned_series
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._approvals import mailbox
+from .._approvals.mailbox import SentLetter
+from .._log.task_log import TaskLog
+from .._vault import thinned_series
+from .._vault.contract import Vault
+from . import armour
+from .armour import Message
 
 #: By a letter's step, the action in the event log, where the two names differ.
 _EVENT_ACTIONS = {"unfreeze": "lift", "repair": "replace_agent", "take_new_shares": "take_over"}

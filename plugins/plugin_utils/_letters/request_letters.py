@@ -18,33 +18,24 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
-    DECLINED,
-    Letter,
-    Step,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox, stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    agent_standing,
-    alarms,
-    current_revisions,
-    records,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import outbox, replies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.excerpts import DueLetters, add_due_letter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies import Reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import policy_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
+from ...module_utils._errors import FileError, VaultError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._formats.record import Record, RecordedAgent
+from ...module_utils._fs import safe_files
+from ...module_utils._remedies import offer
+from ...module_utils._statements import approval_statement
+from ...module_utils._statements.letter_statement import DECLINED, Letter, Step
+from ...module_utils._statements.quorum import Poll, count_votes
+from .._approvals import mailbox, stored_requests
+from .._ledger import agent_standing, alarms, current_revisions, records
+from .._log import policy_notes
+from .._log.task_log import TaskLog
+from .._status import activity
+from .._vault.contract import Vault
+from .._vault.predicted import PredictedVault
+from . import outbox, replies
+from .excerpts import DueLetters, add_due_letter
+from .replies import Reply
 
 
 @dataclass(frozen=True)

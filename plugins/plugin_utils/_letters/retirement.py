@@ -10,17 +10,15 @@ import datetime
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import decision_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import DecisionShares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import record_missing_library
+from ...module_utils._formats import times
+from ...module_utils._formats.record import RecordedAgent
+from ...module_utils._statements import decision_statement
+from ...module_utils._statements.decision_statement import Target
+from .._ledger import decisions, records
+from .._ledger.records import ValidRevisions
+from .._retention.replaced_shares import DecisionShares
+from .._vault.contract import Vault
 
 try:
     from cryptography import x509

@@ -12,25 +12,18 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import RETIRE_REVISION
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import Letter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    decisions,
-    retired_revisions,
-    retirement_waits,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import retirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import (
-    REASON,
-    RevisionRetirement,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import times
+from ...module_utils._formats.record import Record
+from ...module_utils._statements.decision_statement import RETIRE_REVISION
+from ...module_utils._statements.letter_statement import Letter
+from .._ledger import decisions, retired_revisions, retirement_waits
+from .._log.task_log import TaskLog
+from .._membership.roster import Roster
+from .._retention import revision_retirement
+from .._retention.revision_retirement import REASON, RevisionRetirement
+from .._status.explanations import format_key_count
+from .._vault.contract import Vault
+from . import retirement
 
 #: The validity of the decision, which is long enough for the replies and an extended waiting period.
 _VALIDITY = datetime.timedelta(days=90)

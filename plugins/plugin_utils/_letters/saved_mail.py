@@ -16,8 +16,8 @@ import itertools
 import re
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mime
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ...module_utils._data.mail import mime
+from ...module_utils._errors import FormatError
 
 MAX_DEPTH = 24
 MAX_PARTS = 10_000

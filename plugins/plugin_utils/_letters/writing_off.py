@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import write_offs
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations, key_lookup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import ObjectNotFound, OptionError
+from ...module_utils._remedies import offer
+from ...module_utils._statements.codec import check_reason
+from .._ledger import write_offs
+from .._log import known_heads
+from .._log.task_log import TaskLog
+from .._status import assessment, explanations, key_lookup
+from .._status.assessment import Recoverability
+from .._status.survey import Survey
+from .._vault.contract import Vault
 
 
 def write_off(vault: Vault, log: TaskLog, survey: Survey, selectors: Sequence[str], reason: str | None) -> list[str]:

@@ -9,12 +9,12 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths
+from ...module_utils._statements import event_statement
+from ...module_utils._statements.codec import Head
+from ...module_utils._statements.event_statement import Event
+from .._vault import paging
+from .._vault.contract import Vault
 
 ROLLBACK = "accept_rollback"
 NEW_VAULT = "accept_new_vault"

@@ -13,11 +13,11 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, SignatureInvalid
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import ZEROS, Event
+from ...module_utils._errors import FormatError, SignatureInvalid
+from ...module_utils._formats import canonical, paths
+from ...module_utils._statements import event_statement
+from ...module_utils._statements.codec import Head
+from ...module_utils._statements.event_statement import ZEROS, Event
 
 PAGE = 1000
 

@@ -15,8 +15,8 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths
+from .._vault.contract import Vault
 
 #: How many numbers just before the end must exist.
 _REQUIRED_PREDECESSORS = 16

@@ -18,21 +18,16 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FormatError,
-    ObjectNameError,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import ZEROS, Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FileError, FormatError, ObjectNameError, StateError
+from ...module_utils._formats import canonical, paths
+from ...module_utils._fs import safe_files
+from ...module_utils._fs.draft_files import NewFile
+from ...module_utils._statements import event_statement
+from ...module_utils._statements.codec import Head
+from ...module_utils._statements.event_statement import ZEROS, Event
+from .._vault import paging
+from .._vault.contract import Vault
+from . import event_log, known_heads
 
 _FORMAT = "keyops-event-index/1"
 _FIELDS = {"selection": str, "number": int, "digest": str, "events": list}

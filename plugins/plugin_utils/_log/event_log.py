@@ -22,15 +22,15 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultMoved, VaultUnavailable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import ZEROS, Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_check, moved_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_end import find_end
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultMoved, VaultUnavailable
+from ...module_utils._formats import canonical, paths, times
+from ...module_utils._statements import event_statement
+from ...module_utils._statements.codec import Head
+from ...module_utils._statements.event_statement import ZEROS, Event
+from .._vault import paging
+from .._vault.contract import Vault
+from . import event_check, moved_vault
+from .event_end import find_end
 
 #: How many seconds a writer tries to claim an event number.
 CLAIM_TIMEOUT = 120.0

@@ -23,13 +23,13 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError, VaultRolledBack
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils import _platform
+from ...module_utils._errors import OptionError, StateError, VaultRolledBack
+from ...module_utils._formats import canonical, paths
+from ...module_utils._remedies import offer
+from ...module_utils._statements.codec import Head
+from .._vault.contract import Vault
+from . import acceptances, event_log
 
 #: The scope of the heads that apply to every copy of a vault.
 _ALL_COPIES_SCOPE = "all"

@@ -13,8 +13,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._statements.event_statement import Event
 
 MARKER = "against the policy: "
 _REQUEST_DETAIL = re.compile(r"request ([0-9a-f]{64})")

@@ -14,10 +14,10 @@ import datetime
 import re
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths, times
+from ...module_utils._statements import event_statement
+from .._vault.contract import Vault
+from . import event_index, event_log
 
 _EVENTS_PER_BATCH = 50
 _REPLACEMENT = re.compile(r"replaces ([0-9a-f]{64}): ")

@@ -11,17 +11,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyopsError,
-    RecoveryError,
-    Refusal,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils import _errors
+from ...module_utils._errors import KeyopsError, RecoveryError, Refusal, StateError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._statements.codec import Head
+from .._vault.contract import Vault
+from . import acceptances, event_log, known_heads
 
 
 @dataclass(frozen=True)

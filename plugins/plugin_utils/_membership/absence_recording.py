@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import agent_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, build_roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats.record import Record, RecordedAgent
+from .._ledger import agent_standing
+from .._ledger.entries import absences
+from .._vault.contract import Vault
+from .roster import Roster, build_roster
 
 
 def record_absent(

@@ -14,22 +14,18 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, new_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import build_recorded_agent
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record, RecordedAgent, RecordedGroup
+from ...module_utils._membership import successions
+from ...module_utils._membership.successions import GroupRef
+from ...module_utils._sealing.sealed_keys import RecoveryAgent
+from ...module_utils._statements.handover_statement import HandedShare
+from .._ledger import current_revisions
+from .._ledger.records import ValidRevisions, list_agents
+from .._vault.contract import Vault
+from . import handovers, new_revisions
+from .handovers import HandoverIndex
+from .new_revisions import build_recorded_agent
 
 
 class _SuccessorTakeover:

@@ -19,22 +19,18 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef, build_new_group
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.share_text import hash_values
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, new_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record, RecordedAgent, RecordedGroup
+from ...module_utils._membership import successions
+from ...module_utils._membership.successions import GroupRef, build_new_group
+from ...module_utils._sealing.sealed_keys import RecoveryGroup
+from ...module_utils._sealing.share_text import hash_values
+from ...module_utils._statements.handover_statement import HandedShare
+from ...module_utils._statements.successors import NewGroup
+from .._ledger import current_revisions
+from .._vault.contract import Vault
+from . import handovers, new_revisions
+from .handovers import HandoverIndex
 
 #: The digest of an encrypted share, and the digest of its values.
 _ShareDigests = tuple[str, str]

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
+from ...module_utils._formats.record import Record, RecordedGroup
+from ...module_utils._protocol.common import GroupOption
+from ...module_utils._sealing.sealed_keys import RecoveryGroup
+from .._ledger.records import ValidRevisions
 
 #: Returns the policy of a host's keys as the user wrote it, or None.
 FindPolicy = Callable[[str], object]
@@ -84,7 +84,7 @@ def _add_violations(
 ) -> None:
     """Add the messages about one change under one policy to the verdict, unless it already has them."""
     # Imported here, which saves a play without a policy about 50 ms per run.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import group_changes, policy_loading
+    from .._policy import group_changes, policy_loading
 
     for violation in group_changes.evaluate(policy_loading.load_policy(policy), usage, old, group, option):
         messages = verdict.refusals.setdefault(group.name, []) if violation.enforced else verdict.warnings

@@ -11,16 +11,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_takeover import AwaitedAgents
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers, missing_steps
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import canonical, paths
+from ...module_utils._formats.record import RecordedGroup
+from ...module_utils._membership.successions import GroupRef
+from ...module_utils._protocol.share_takeover import AwaitedAgents
+from ...module_utils._statements.successors import NewGroup
+from .._ledger import current_revisions
+from .._ledger.records import ValidRevisions
+from .._vault.contract import Vault
+from . import handovers, missing_steps
+from .handovers import HandoverIndex
 
 
 def find_pending_agents(

@@ -16,18 +16,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import DECLINED
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.mailbox import SentLetter
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import handover_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.handover_notes import (
-    PENDING,
-    HandoverState,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import OptionError, VaultForbidden
+from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._sealing import agent_certificate
+from ...module_utils._statements.letter_statement import DECLINED
+from .._approvals import mailbox
+from .._approvals.mailbox import SentLetter
+from .._ledger.entries import handover_notes
+from .._ledger.entries.handover_notes import PENDING, HandoverState
+from .._vault.contract import Vault
 
 #: The steps that are requested only after the old agents have signed.
 _TAKEOVER_STEPS = ("take_over", "take_new_shares")

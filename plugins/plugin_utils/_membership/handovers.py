@@ -13,30 +13,19 @@ import contextlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.share_transfer import OutgoingStatements
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import (
-    HandedShare,
-    Handover,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import (
-    TakenShare,
-    Takeover,
-    iter_verified_shares,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, thinned_series
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical, paths
+from ...module_utils._formats.record import Record, RecordedAgent, RecordedGroup
+from ...module_utils._membership import successions
+from ...module_utils._membership.successions import GroupRef
+from ...module_utils._protocol.share_transfer import OutgoingStatements
+from ...module_utils._sealing.sealed_keys import RecoveryAgent
+from ...module_utils._statements.handover_statement import HandedShare, Handover
+from ...module_utils._statements.successors import NewGroup, Successor
+from ...module_utils._statements.takeover_statement import TakenShare, Takeover, iter_verified_shares
+from .._ledger.records import ValidRevisions
+from .._vault import numbered, thinned_series
+from .._vault.contract import Vault
 
 #: Builds a vault path from the ID of the receiving agent (or predecessor), the signer's ID and a sequence number.
 PathBuilder = Callable[[str, str, int], str]

@@ -12,16 +12,16 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef, StatementKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, VaultForbidden
+from ...module_utils._formats import paths
+from ...module_utils._membership.successions import GroupRef, StatementKey
+from ...module_utils._protocol.handover_completion import Row
+from ...module_utils._statements.handover_statement import Handover
+from ...module_utils._statements.successors import NewGroup, Successor
+from .._ledger import current_revisions
+from .._vault import paging
+from .._vault.contract import Vault
+from . import handovers
 
 _REPEAT_ADVICE = "Repeat hand_over (replace_agent for a lost agent) and take_over, then run this again"
 _MERGE_ADVICE = (

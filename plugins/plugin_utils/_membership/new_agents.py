@@ -9,18 +9,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import DECLINED
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import find_new_agents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import handover_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handover_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, build_roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._formats.record import RecordedGroup
+from ...module_utils._protocol.common import GroupOption
+from ...module_utils._remedies import offer
+from ...module_utils._sealing.sealed_keys import RecoveryGroup
+from ...module_utils._statements.letter_statement import DECLINED
+from .._archive.archive_decisions import find_new_agents
+from .._archive.keys_in_vault import KeysInVault
+from .._ledger.entries import handover_notes
+from .._vault.contract import Vault
+from . import handover_states
+from .roster import Roster, build_roster
 
 
 @dataclass

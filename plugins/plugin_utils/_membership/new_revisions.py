@@ -9,16 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.handover_completion import Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import HandedShare
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record, RecordedAgent, RecordedGroup
+from ...module_utils._protocol.handover_completion import Row
+from ...module_utils._sealing.sealed_keys import RecoveryAgent
+from ...module_utils._statements.handover_statement import HandedShare
+from .._ledger.records import ValidRevisions
 
 
 @dataclass(frozen=True)

@@ -11,14 +11,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import get_group_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._errors import AgentUnknown
+from ...module_utils._formats.record import Record, RecordedGroup
+from ...module_utils._membership.successions import get_group_id
+from ...module_utils._sealing import layer_requirement
+from .._ledger import current_revisions
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest
+from . import handovers
 
 
 class RecordedMembers:

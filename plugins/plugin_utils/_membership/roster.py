@@ -15,23 +15,16 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, public_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate, groups
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import agent_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.agent_standing import AgentState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils import _options
+from ...module_utils._errors import FormatError, OptionError
+from ...module_utils._formats import x509_loading
+from ...module_utils._formats.record import Record, RecordedAgent, RecordedGroup
+from ...module_utils._keys import identity, public_keys
+from ...module_utils._sealing import agent_certificate, groups
+from ...module_utils._statements.proof_statement import Proof
+from .._ledger import agent_standing
+from .._ledger.agent_standing import AgentState
+from .._vault.contract import Vault
 
 _DEFAULT_THRESHOLD = _options.RECOVERY_GROUPS["recovery_groups"]["options"]["threshold"]["default"]
 

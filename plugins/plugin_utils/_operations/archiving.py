@@ -34,37 +34,26 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import rotated_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    OptionError,
-    RecoveryGroupError,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import possession
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    ErrorRow,
-    RecoveryGroupOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups, require_quorum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import (
-    KeyJob,
-    ManagedHost,
-    Placement,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
+from ...module_utils._archiving import rotated_keys
+from ...module_utils._disks.locations import is_disk
+from ...module_utils._errors import OptionError, RecoveryGroupError, VaultForbidden
+from ...module_utils._formats import canonical, times
+from ...module_utils._formats.record import Record
+from ...module_utils._keys import possession
+from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._protocol import key_archive as protocol
+from ...module_utils._protocol.challenge import Challenge
+from ...module_utils._protocol.common import ErrorRow, RecoveryGroupOptions
+from ...module_utils._remedies import offer
+from ...module_utils._sealing.groups import parse_groups, require_quorum
+from ...module_utils._sealing.sealed_keys import RecoveryGroup
+from ...module_utils._statements.codec import Head
+from ...module_utils._stores.age import item_options as age_options
+from ...module_utils._stores.location import KeyLocation
+from .._ansible import run_notes
+from .._ansible.host_reply import HostReply
+from .._ansible.managed_host import KeyJob, ManagedHost, Placement
+from .._archive import (
     age_identities,
     archive_results,
     displaced_keys,
@@ -75,7 +64,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
     refusal_records,
     vault_guard,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import (
+from .._archive.archive_decisions import (
     ArchiveDecision,
     ArchiveSpec,
     decide,
@@ -85,32 +74,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_
     list_to_seal,
     predict_new_key,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.typed_values import (
-    refuse_surrounding_whitespace,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    destroyed_archives,
-    prefetching,
-    records,
-    signing_conflicts,
-    standing,
-    stored_shares,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.decisions import find_approved_for_destruction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import key_holders, token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
-    absence_recording,
-    new_agents,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import former_names, replaced_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
+from .._archive.archive_results import Archived
+from .._archive.keys_in_vault import KeysInVault
+from .._archive.sealer import Sealer
+from .._items.typed_values import refuse_surrounding_whitespace
+from .._ledger import destroyed_archives, prefetching, records, signing_conflicts, standing, stored_shares
+from .._ledger.decisions import find_approved_for_destruction
+from .._ledger.entries import key_holders, token_users
+from .._log import event_log
+from .._membership import absence_recording, new_agents
+from .._owners import former_owners
+from . import former_names, replaced_hosts
 
 if TYPE_CHECKING:  # the post-quantum modules take about 30 ms to load, and most archives do not need them
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
+    from ...module_utils._sealing.post_quantum_layer import KemRecipient
 
 #: The number of keys that one call to the host seals. Each call searches the keys' directories again, and takes about
 #: 0.4 s by itself; about 7 kB are returned for each key.
@@ -583,7 +560,7 @@ def _build_policy_check(
     if host.policy is None:
         return None
     # Imported here, which saves a play without a policy about 50 ms per run.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+    from .._policy import policy_enforcement
 
     return policy_enforcement.build_archive_check(host.policy)
 
@@ -603,7 +580,7 @@ def _check_policy(
     if job.host.policy is None:
         return []
     # Imported here, which saves a play without a policy about 50 ms per run.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+    from .._policy import policy_enforcement
 
     options = job.settings["recovery_groups"] or []
     return policy_enforcement.check_recovery_groups(job.host.policy, options, usages, groups, layer_warnings)

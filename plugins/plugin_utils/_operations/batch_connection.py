@@ -20,25 +20,13 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import BatchReply, BatchStep, StepReply
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import (
-    AnyStep,
-    ReplyT,
-    RequestT,
-    RowT,
-    Step,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    AnyHostReply,
-    HostFailed,
-    HostReply,
-    SendStep,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks
+from ...module_utils._errors import FormatError
+from ...module_utils._protocol.batch import BatchReply, BatchStep, StepReply
+from ...module_utils._protocol.disk_keys import DiskItem
+from ...module_utils._protocol.step import AnyStep, ReplyT, RequestT, RowT, Step
+from .._ansible.host_connection import HostConnection
+from .._ansible.host_reply import AnyHostReply, HostFailed, HostReply, SendStep, explain_malformed_reply
+from .._disks import declared_disks
 
 
 class WriteAbandoned(Exception):

@@ -29,13 +29,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import (
-    held_requests,
-    refused_certificates,
-    uninstalled_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ...module_utils._algorithms import NONSIGNING
+from ...module_utils._certification import held_requests, refused_certificates, uninstalled_certificates
+from ...module_utils._errors import (
     BannedRefused,
     CertificateRefused,
     FormatError,
@@ -44,24 +40,18 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     VaultError,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_certificate as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import issued_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import EXTENDED_KEY_USAGES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostReply,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import (
-    KeyJob,
-    ManagedHost,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+from ...module_utils._formats import canonical, times
+from ...module_utils._key_access import key_bundles
+from ...module_utils._keys import pem
+from ...module_utils._protocol import key_certificate as protocol
+from ...module_utils._protocol.common import ErrorRow, TaskResult
+from ...module_utils._remedies import offer
+from ...module_utils._rotation import issued_files
+from ...module_utils._usage.usages import EXTENDED_KEY_USAGES
+from .._ansible.host_reply import HostReply, explain_malformed_reply
+from .._ansible.managed_host import KeyJob, ManagedHost
+from .._ansible.outcomes import Failure, Outcome
+from .._certificates import (
     certificate_failures,
     certificate_plans,
     email_addresses,
@@ -72,31 +62,16 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     revoked_issuers,
     subject_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    CheckContext,
-    IssuerContext,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    holders,
-    host_claims,
-    prefetching,
-    signing_certificates,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    ca_chains,
-    issuer_notes,
-    key_notes,
-    open_requests,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import shared_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import departed_certificates
+from .._certificates.certificate_plans import CertificatePlan
+from .._certificates.current_certificates import PredictedKey
+from .._certificates.issuer_kinds import registry
+from .._certificates.issuer_kinds.issuer import CheckContext, IssuerContext
+from .._ledger import certificate_standing, holders, host_claims, prefetching, signing_certificates, standing
+from .._ledger.certificate_chains import Leaf
+from .._ledger.entries import ca_chains, issuer_notes, key_notes, open_requests
+from .._ledger.key_evidence import KeyEvidence
+from .._owners import departed_certificates
+from . import shared_certificates
 
 #: The members that are an ErrorRow or None.
 _INSPECTION_ERRORS = ("error", "target_error", "issued_error")

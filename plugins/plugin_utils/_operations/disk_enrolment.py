@@ -22,19 +22,16 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import ArchiveSettings, FactsRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import (
-    ManagedHost,
-    Placement,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol import disk_keys as protocol
+from ...module_utils._protocol.key_archive import ArchiveSettings, FactsRow
+from ...module_utils._remedies import offer
+from .._ansible.host_reply import HostFailed
+from .._ansible.managed_host import ManagedHost, Placement
+from .._ansible.outcomes import Outcome
+from .._archive.archive_results import Archived
+from .._archive.sealer import Sealer
+from .._disks import (
     declared_disks,
     disk_archives,
     disk_credentials,
@@ -44,11 +41,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import (
     slot_checks,
     undeclared_disks,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import KeyFacts, Rotation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys, slot_notes, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from .._disks.disk_plans import KeyFacts, Rotation
+from .._disks.host_disks import Disk, HostDisks
+from .._ledger import released_disk_keys, slot_notes, standing
+from .._vault.open import EmptyVault
+from . import archiving
 
 
 @dataclass(frozen=True)
@@ -226,7 +223,7 @@ def _refuse_stale_vault(host: ManagedHost, state: HostDisks, disks: Sequence[Dis
     if not affected:
         return
     # Imported here: few runs remove a keyslot, and it would add about 100 ms to each.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import keyslot_removal
+    from .._removal import keyslot_removal
 
     keyslot_removal.refuse_stale_vault(host.vault, affected)
 
@@ -291,7 +288,7 @@ def _remove_old_slots(job: DiskEnrolment, state: HostDisks, disks: Sequence[Disk
     if not pending:
         return
     # Imported here: few runs remove a keyslot, and it would add about 100 ms to each.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import keyslot_removal
+    from .._removal import keyslot_removal
 
     if not host.check_mode:
         host.vault.require_writable()

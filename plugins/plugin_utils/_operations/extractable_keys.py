@@ -12,9 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import SIGNING
+from ...module_utils._protocol.private_key import KeyItem
+from ...module_utils._stores.location import KeyLocation
+from ...module_utils._usage.usages import SIGNING
 
 _CA_USAGE = "certificate_signing"
 
@@ -53,7 +53,7 @@ def _is_allowed(policy_option: object) -> bool:
     if policy_option is None:
         return False
     # Not at the top: loading the policy code costs about 50 ms per run.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
+    from .._policy import policy_loading
 
     rule = policy_loading.load_policy(policy_option).get_rules(_CA_USAGE).get("extractable")
     return rule is not None and rule.value == "allowed"

@@ -12,13 +12,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.managed_host import ManagedHost
+from .._ledger import holders
+from .._ledger.commands import format_command, format_variable
+from .._ledger.key_evidence import KeyEvidence
 
 
 def list_warnings(host: ManagedHost, keys: Mapping[str, str], recorded_ids: Iterable[str]) -> list[str]:

@@ -27,62 +27,31 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    BannedRefused,
-    FormatError,
-    KeyLost,
-    PolicyRefused,
-    SigningRegisterRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_evidence
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.removal import CheckedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostReply,
-    add_warnings,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import (
-    KeyJob,
-    ManagedHost,
-    Placement,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    displaced_keys,
-    layered_archives,
-    lost_keys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import replaced_keys, signing_register, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    key_notes,
-    observed_keys,
-    token_users,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.known_roots import KnownRoot
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_conflicts import require_not_archived
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.signing_register import (
-    SIGNING_USAGES,
-    SigningKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import (
-    extractable_keys,
-    former_names,
-    hsm_sharers,
-    unarchived_keys,
-    undeclared_roots,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import derived_removals, token_removal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
+from ...module_utils._errors import BannedRefused, FormatError, KeyLost, PolicyRefused, SigningRegisterRefused
+from ...module_utils._formats import canonical, times
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._key_access import removal_evidence
+from ...module_utils._key_access.key_removal import Removal
+from ...module_utils._keys import post_quantum
+from ...module_utils._protocol import private_key as protocol
+from ...module_utils._protocol.common import Presealing
+from ...module_utils._protocol.removal import CheckedKey
+from ...module_utils._stores.age import item_options as age_options
+from ...module_utils._stores.location import KeyLocation
+from .._ansible import hsm_keys
+from .._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply
+from .._ansible.managed_host import KeyJob, ManagedHost, Placement
+from .._ansible.outcomes import Failure, Outcome
+from .._archive import displaced_keys, layered_archives, lost_keys
+from .._ledger import replaced_keys, signing_register, standing
+from .._ledger.entries import key_notes, observed_keys, token_users
+from .._ledger.known_roots import KnownRoot
+from .._ledger.signing_conflicts import require_not_archived
+from .._ledger.signing_register import SIGNING_USAGES, SigningKey
+from .._membership import absence_recording
+from .._removal import derived_removals, token_removal
+from .._removal.derived_removals import DerivedRemoval
+from . import extractable_keys, former_names, hsm_sharers, unarchived_keys, undeclared_roots
 
 _Reply = HostReply[protocol.ProvisionReply | None, protocol.Row]
 #: Their failure includes the outcome of the host's work, because no later run repeats its warnings.
@@ -370,7 +339,7 @@ def _change_keys(job: Generation, expected: lost_keys.ExpectedKeys) -> tuple[_Re
         reply, expected = _call_host(job, expected, {})
         return _confirm_removals(job, reply, expected)
     # Not at the top: loading the policy code costs about 50 ms per run.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+    from .._policy import policy_enforcement
 
     items = job.items
     needs_prediction = policy_enforcement.needs_prediction(host.policy, items)
@@ -462,7 +431,7 @@ def _confirm_removals(
     on_tokens = _read_token_removals(job, reply)
     if unconfirmed or on_tokens:
         # Imported here: few runs remove a key, and it would add about 100 ms to every run of provision.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
+        from .._removal import removal_check
 
         left = _find_keys_to_leave(job, on_tokens)
         unconfirmed = [removal for removal in unconfirmed if removal.key not in left]

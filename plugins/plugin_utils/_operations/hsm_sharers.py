@@ -15,18 +15,16 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    shared_key_hosts,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ...module_utils._errors import KeyLost, OptionError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._remedies import offer
+from .._ansible import hsm_keys
+from .._ansible.hsm_keys import SharedKey
+from .._ansible.managed_host import ManagedHost
+from .._ledger import holders, holdings, standing
+from .._ledger.entries import shared_key_hosts
+from .._vault.contract import Vault
+from .._vault.open import EmptyVault
 
 
 @dataclass(frozen=True)

@@ -18,16 +18,11 @@ from dataclasses import dataclass, field, replace
 from functools import partial, reduce
 from typing import Any, Generic, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import (
-    ErrorClasses,
-    Failure,
-    Outcome,
-    OutcomeT,
-)
+from ...module_utils import _errors
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.host_reply import HostFailed
+from .._ansible.outcomes import ErrorClasses, Failure, Outcome, OutcomeT
 
 #: An item of any module's option ``keys``.
 ItemT = TypeVar("ItemT", bound=Mapping[str, Any])

@@ -12,13 +12,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import difference_texts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_decisions import ArchiveDecision
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences, holdings, records
+from ...module_utils._formats import times
+from ...module_utils._formats.names import escape_controls
+from .._ansible import run_notes
+from .._ansible.managed_host import ManagedHost
+from .._archive import difference_texts
+from .._archive.archive_decisions import ArchiveDecision
+from .._ledger import differences, holdings, records
 
 _MAX_WARNINGS = 10
 

@@ -15,14 +15,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import (
-    KeyJob,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
+from ...module_utils._errors import NotArchivedRefused
+from ...module_utils._protocol import csr as protocol
+from .._ansible.host_reply import HostReply
+from .._ansible.managed_host import KeyJob
+from .._ansible.outcomes import Outcome
+from .._archive import confirmed_archives
 
 
 @dataclass(frozen=True)
@@ -47,7 +45,7 @@ def request(job: Requesting, predicted: HostReply[Any, protocol.Row] | None = No
     warnings: list[str] = []
     if host.policy is not None:
         # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+        from .._policy import policy_enforcement
 
         items = job.items
         policy_enforcement.check_csrs(host.policy, items, items)  # 1
@@ -69,7 +67,7 @@ def check_drafts(job: Requesting, written: HostReply[None, protocol.Row]) -> Out
     warnings: list[str] = []
     if host.policy is not None:
         # Not at the top, as in request.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+        from .._policy import policy_enforcement
 
         policy_enforcement.check_csrs(host.policy, items, items)
         warnings = policy_enforcement.check_csrs(host.policy, items, written.results)
@@ -90,7 +88,7 @@ def _warn_of_names(items: Sequence[protocol.KeyItem]) -> list[str]:
         return []
 
     # Not at the top: loading X.509 support takes about 50 ms.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import server_names
+    from .._certificates import server_names
 
     warnings = []
     for item in named_items:

@@ -18,30 +18,21 @@ import datetime
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    Refusal,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
-    certificate_parts,
-    certificate_signature,
-    pem,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.certificate_signature import Verification
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates, issued, known_revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issued import IssuedCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    chosen_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.chosen_certificates import Claim
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import Refusal, record_missing_library
+from ...module_utils._formats import canonical, times
+from ...module_utils._keys import certificate_parts, certificate_signature, pem
+from ...module_utils._keys.certificate_signature import Verification
+from ...module_utils._usage import usages
+from .._certificates import due_dates, issued, known_revocations
+from .._certificates.certificate_plans import CertificatePlan
+from .._certificates.issued import IssuedCertificate
+from .._certificates.issuer_kinds import registry
+from .._ledger import holders, standing
+from .._ledger.certificate_chains import Leaf
+from .._ledger.entries import chosen_certificates
+from .._ledger.entries.chosen_certificates import Claim
+from .._ledger.key_evidence import KeyEvidence
+from .._vault.contract import Vault
 
 try:
     from cryptography import x509

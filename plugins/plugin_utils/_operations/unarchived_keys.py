@@ -13,10 +13,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem, Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._protocol.private_key import KeyItem, Row
+from ...module_utils._stores.location import KeyLocation
+from .._ledger import holdings
+from .._vault.contract import Vault
 
 _CA_USAGE = "certificate_signing"
 

@@ -14,17 +14,17 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SELF_SIGNED
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import subjects
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_roots, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.known_roots import KnownRoot
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import OptionError, record_missing_library
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._options import SELF_SIGNED
+from ...module_utils._protocol.provisioned_keys import ItemsByModule
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from ...module_utils._usage import subjects
+from .._archive import lost_keys
+from .._ledger import known_roots, standing
+from .._ledger.known_roots import KnownRoot
+from .._vault.contract import Vault
 
 try:
     from cryptography import x509

@@ -14,12 +14,12 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import PartialContentOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
+from ...module_utils._errors import FormatError, record_missing_library
+from ...module_utils._formats import x509_loading
+from ...module_utils._protocol.csr_content import PartialContentOptions
+from ...module_utils._usage import csr_profiles, usages
+from .._certificates import email_addresses
+from .._ledger import owner_spellings
 
 try:
     from cryptography import x509

@@ -9,15 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SIGNING_CSR_CONTENT, USAGES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, owner_spellings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import OptionError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._options import SIGNING_CSR_CONTENT, USAGES
+from ...module_utils._remedies import offer
+from .._ansible import validation
+from .._items.declarations import Declaration
+from .._ledger import owner_names, owner_spellings, standing
+from .._vault.contract import Vault
+from . import certified_names
 
 _CSR_SPEC = {**SIGNING_CSR_CONTENT, "usage": {"type": "str", "choices": USAGES, "required": True}}
 _CERTIFICATE_OPTIONS = ("request", "certificate", "certificates")

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OwnerRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.certificate_plans import CertificatePlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import OwnerRefused
+from ...module_utils._remedies import offer
+from .._certificates.certificate_plans import CertificatePlan
+from .._ledger import owner_names, standing
+from .._vault.contract import Vault
+from . import certified_names
 
 
 def refuse(vault: Vault | None, plans: Sequence[CertificatePlan]) -> list[CertificatePlan]:

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import ExportItem, FactsRow, Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import BannedRefused, OptionError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._formats.record import Record
+from ...module_utils._protocol.key_export import ExportItem, FactsRow, Options
+from ...module_utils._remedies import offer
+from ...module_utils._usage import usages
+from .._ledger import owner_spellings, standing
+from .._vault.contract import Vault
 
 
 def read(options: Options) -> dict[str, str]:

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import FactsRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names, declared_owners
+from ...module_utils._delivery import key_certificates
+from ...module_utils._formats import canonical
+from ...module_utils._protocol.key_export import FactsRow
+from .._items.declarations import Declaration
+from . import certified_names, declared_owners
 
 
 def read_requested(items: Iterable[Declaration]) -> dict[str, frozenset[str]]:

@@ -8,21 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export import export_failures
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import (
-    ExportItem,
-    FactsRow,
-    Failures,
-    Row,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostFailed,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
+from ...module_utils._errors import FormatError, KeyopsError
+from ...module_utils._export import export_failures
+from ...module_utils._export.export_failures import ExportFailures
+from ...module_utils._formats import canonical
+from ...module_utils._protocol.key_export import ExportItem, FactsRow, Failures, Row
+from .._ansible.host_reply import HostFailed, explain_malformed_reply
+from .._ansible.outcomes import Failure
 
 
 def add_reported(failures: ExportFailures, reply: Failures, export_count: int) -> None:

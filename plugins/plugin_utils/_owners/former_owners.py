@@ -14,16 +14,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks.locations import is_disk
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import FactsRow, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.keys_in_vault import KeysInVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import ObservedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.owner_notes import Ownership
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._disks.locations import is_disk
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.key_archive import FactsRow, KeyItem
+from ...module_utils._stores.location import KeyLocation
+from .._archive.keys_in_vault import KeysInVault
+from .._ledger import owner_spellings, standing
+from .._ledger.entries.observed_keys import ObservedKeys
+from .._ledger.entries.owner_notes import Ownership
+from .._vault.contract import Vault
+from . import declared_owners
 
 
 @dataclass(frozen=True)

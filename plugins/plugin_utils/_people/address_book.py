@@ -13,19 +13,14 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, unexpired_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
-    Cause,
-    DeliveredKey,
-    Delivery,
-    Person,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import delivery_plans, file_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ...module_utils._formats import times
+from ...module_utils._keys import pem
+from ...module_utils._protocol import _people_keys as protocol
+from .._certificates.key_facts import Criteria
+from .._ledger import records, unexpired_certificates
+from .._ledger.person import Cause, DeliveredKey, Delivery, Person
+from . import delivery_plans, file_names
+from .people_run import PeopleRun
 
 #: Mail programs and directories need some days to pass a new certificate on.
 _LAST_DAYS = datetime.timedelta(days=3)

@@ -14,29 +14,21 @@ import datetime
 from collections.abc import Collection, Iterable, Sequence
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    email_addresses,
-    observed_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    archive_defects,
-    certificate_standing,
-    records,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.key_entries import KeyEntry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._disks import locations
+from ...module_utils._formats import age_locations, times
+from ...module_utils._formats.record import Record
+from ...module_utils._keys import pem
+from ...module_utils._usage import certificate_reading
+from .._archive import certificate_addresses
+from .._certificates import email_addresses, observed_certificates
+from .._ledger import archive_defects, certificate_standing, records, standing
+from .._ledger.entries.observed_keys import Certificate
+from .._ledger.owner_spellings import normalize
+from .._ledger.person import DeliveredKey
+from .._vault.contract import Vault
+from .key_entries import KeyEntry
+from .staff_list import Row
 
 
 class ArchivedKeys:

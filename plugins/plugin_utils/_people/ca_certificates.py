@@ -11,12 +11,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import IssuerContext
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import trust_lists
+from ...module_utils._ca import trusted_cas
+from ...module_utils._errors import KeyopsError
+from .._certificates.issuer_kinds import registry
+from .._certificates.issuer_kinds.issuer import IssuerContext
+from .._trust import trust_lists
+from .people_run import PeopleRun
 
 
 def collect(run: PeopleRun) -> list[str]:

@@ -12,11 +12,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses, issued
+from ...module_utils._discovery import describe
+from ...module_utils._errors import CertificateRefused
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._remedies import offer
+from .._certificates import email_addresses, issued
 
 
 def list_errors(

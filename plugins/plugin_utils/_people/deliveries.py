@@ -8,26 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
-    FOR_DEVICES,
-    Delivery,
-    Person,
-    Stage,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
-    issuer_warnings,
-    new_keys,
-    packing,
-    summary,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.histories import Histories
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.new_keys import WaitingCsrs
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_certificates
+from ...module_utils._errors import IssuerRefused
+from ...module_utils._protocol import _people_keys as protocol
+from ...module_utils._protocol.common import ErrorRow
+from .._ledger.owner_spellings import normalize
+from .._ledger.person import FOR_DEVICES, Delivery, Person, Stage
+from .._provisioning import first_certificates
+from . import issuer_warnings, new_keys, packing, summary
+from .histories import Histories
+from .new_keys import WaitingCsrs
+from .people_run import PeopleRun
 
 #: The number of people whose keys share each call. It also limits how many keys are on the station at once.
 _BATCH_SIZE = 100

@@ -10,23 +10,15 @@ import datetime
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_reasons
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.due_reasons import Check, Reason
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
-    CESSATION,
-    Cause,
-    DeliveredKey,
-    Delivery,
-    Person,
-    Revocation,
-    Stage,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.logins import has_same_upn
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.row_changes import has_same_names
+from ...module_utils._formats import canonical, times
+from .._certificates import due_reasons
+from .._certificates.due_reasons import Check, Reason
+from .._certificates.key_facts import Criteria
+from .._ledger.archive_defects import ArchiveDefect
+from .._ledger.person import CESSATION, Cause, DeliveredKey, Delivery, Person, Revocation, Stage
+from .logins import has_same_upn
+from .plan_inputs import Observed, Wanted
+from .row_changes import has_same_names
 
 #: Keys that are due within this time of each other share a file.
 _SAME_RENEWAL = datetime.timedelta(days=1)

@@ -8,15 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
-    policy_enforcement,
-    policy_evaluation,
-    policy_loading,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Violation
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._protocol.provisioned_keys import ItemsByModule
+from ...module_utils._usage import usages
+from .._policy import policy_enforcement, policy_evaluation, policy_loading
+from .._policy.policy_rules import Policy, Violation
 
 
 def check(option: object, samples: Mapping[str, ItemsByModule]) -> list[str]:

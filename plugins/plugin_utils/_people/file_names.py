@@ -10,9 +10,9 @@ import posixpath
 import re
 from collections.abc import Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import name_use
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
+from ...module_utils._formats import canonical
+from ...module_utils._protocol._people_keys import name_use
+from .._ledger.person import Delivery, Person
 
 _UNSAFE = re.compile(r"[^A-Za-z0-9@.+-]")
 _MAX_PART_LENGTH = 64

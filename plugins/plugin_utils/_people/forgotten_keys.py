@@ -12,14 +12,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Station
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_keys, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._protocol._people_keys import Station
+from .._ledger import known_keys, standing
+from .._ledger.people import People
+from .._ledger.person import Person
+from .._vault.contract import Vault
+from . import file_names
+from .people_run import PeopleRun
+from .staff_list import Row
 
 
 def find(vault: Vault, station: Station, people: People, rows: Iterable[Row]) -> dict[str, set[str]]:

@@ -9,13 +9,13 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import agent_certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
+from ...module_utils._errors import FileError, OptionError
+from ...module_utils._formats import times, x509_loading
+from ...module_utils._fs import safe_files
+from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._sealing import agent_certificate
+from .._ansible import controller_paths
+from .._ledger.person import Delivery, Person
 
 _VARIABLE = "keyops_people_passwords_to"
 _PLAINTEXT_VARIABLE = "keyops_people_plaintext_pages"

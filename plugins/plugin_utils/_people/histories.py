@@ -16,32 +16,18 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import can_only_agree, is_kem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import certificate_addresses
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    delivered_certificates,
-    destroyed_archives,
-    freeze_standing,
-    key_movements,
-    records,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
-    FOR_DEVICES,
-    Cause,
-    DeliveredKey,
-    Delivery,
-    Person,
-    Stage,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.archived_keys import ArchivedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.packing import Parcel
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ...module_utils._algorithms import can_only_agree, is_kem
+from ...module_utils._formats import spoken_code
+from ...module_utils._formats.names import join_first
+from ...module_utils._protocol import _people_keys as protocol
+from .._archive import certificate_addresses
+from .._ledger import delivered_certificates, destroyed_archives, freeze_standing, key_movements, records, standing
+from .._ledger.owner_spellings import normalize
+from .._ledger.person import FOR_DEVICES, Cause, DeliveredKey, Delivery, Person, Stage
+from . import orders
+from .archived_keys import ArchivedKeys
+from .packing import Parcel
+from .people_run import PeopleRun
 
 _MAX_REASON_LENGTH = 500
 #: It leaves room for the recipient in the reason.

@@ -12,10 +12,10 @@ from __future__ import annotations
 import datetime
 from collections.abc import Collection, Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
+from ...module_utils._remedies import offer
+from .._ledger.owner_spellings import normalize
+from .._ledger.people import People
+from .staff_list import Row
 
 
 def has_left(row: Row, today: datetime.date) -> bool:

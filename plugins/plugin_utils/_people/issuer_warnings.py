@@ -11,11 +11,11 @@ from __future__ import annotations
 
 import datetime
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import Issuer
+from ...module_utils._errors import record_missing_library
+from ...module_utils._formats import x509_loading
+from .._certificates import issued
+from .._certificates.issuer_kinds import registry
+from .._certificates.issuer_kinds.issuer import Issuer
 
 try:
     from cryptography import x509

@@ -16,22 +16,22 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms, _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import subjects, usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.purpose_profiles import PROFILES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import entry_policy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_cells import MAX_COMMON_NAME_BYTES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import item_mistakes
+from ...module_utils import _algorithms, _options
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._errors import OptionError, PolicyRefused
+from ...module_utils._formats import canonical
+from ...module_utils._masking import format_option_name
+from ...module_utils._protocol.provisioned_keys import ItemsByModule
+from ...module_utils._usage import subjects, usages
+from ...module_utils._usage.purpose_profiles import PROFILES
+from .._ansible import validation
+from .._certificates import issuers
+from .._declaration import declared_keys
+from .._items.declarations import Declaration
+from .._provisioning import item_mistakes
+from . import entry_policy
+from .staff_cells import MAX_COMMON_NAME_BYTES
+from .staff_list import Row
 
 _VARIABLE = "keyops_people_keys"
 _DEFAULT = ({"purpose": "smime_encryption"},)

@@ -9,19 +9,17 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import generation, isolation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_connection import (
-    ProvisioningConnection,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
+from ...module_utils import _options
+from ...module_utils._errors import KeyExists
+from ...module_utils._protocol import private_key
+from ...module_utils._protocol.common import ErrorRow
+from .._ansible import validation
+from .._ansible.managed_host import Placement
+from .._ansible.outcomes import Outcome
+from .._operations import generation, isolation
+from .._provisioning.provisioning_connection import ProvisioningConnection
+from .._removal.derived_removals import DerivedRemoval
+from .people_run import PeopleRun
 
 
 def remove(

@@ -9,18 +9,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    location_notes,
-    unwanted_requests,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person, Stage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import key_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import people_evidence
+from ...module_utils._formats.names import join_first
+from ...module_utils._protocol import _people_keys as protocol
+from .._ledger import location_notes, unwanted_requests
+from .._ledger.entries import observed_keys
+from .._ledger.key_evidence import KeyEvidence
+from .._ledger.person import Delivery, Person, Stage
+from .._removal import people_evidence
+from . import key_files
+from .people_run import PeopleRun
 
 _MAX_NAMED_DIRECTORIES = 3
 

@@ -13,10 +13,10 @@ import datetime
 from collections import defaultdict
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.identities import has_left
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
+from .._ledger.people import People
+from .._ledger.person import Delivery, Person
+from .identities import has_left
+from .staff_list import Row
 
 
 def has_same_upn(first: Person | Delivery | Row, second: Person | Delivery | Row) -> bool:

@@ -14,47 +14,32 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    IssuerRefused,
-    OptionError,
-    SigningUsageRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import PackedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import WaitingRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import held_orders, observed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificates_in_use,
-    delivered_certificates,
-    holders,
-    location_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
-    archived_keys,
-    certified_addresses,
-    issuer_warnings,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.packing import Parcel
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_pass
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_connection import (
-    ProvisioningConnection,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_pass import PassSettings
+from ...module_utils import _options
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._errors import IssuerRefused, OptionError, SigningUsageRefused
+from ...module_utils._protocol._people_keys import PackedKey
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.key_certificate import WaitingRow
+from ...module_utils._remedies import offer
+from .._ansible import validation
+from .._ansible.managed_host import Placement
+from .._ansible.outcomes import build_error_row
+from .._certificates import held_orders, observed_certificates
+from .._declaration import declared_keys
+from .._items import declarations
+from .._ledger import certificates_in_use, delivered_certificates, holders, location_notes
+from .._ledger.entries import owner_notes
+from .._ledger.held_request import HeldRequest
+from .._ledger.key_evidence import KeyEvidence
+from .._ledger.person import Delivery, Person
+from .._provisioning import first_pass
+from .._provisioning.pass_results import PassOutcome
+from .._provisioning.provisioning_connection import ProvisioningConnection
+from .._provisioning.provisioning_pass import PassSettings
+from . import archived_keys, certified_addresses, issuer_warnings
+from .packing import Parcel
+from .people_run import PeopleRun
+from .staff_list import Row
 
 
 @dataclass(frozen=True)

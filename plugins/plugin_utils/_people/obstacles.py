@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from types import TracebackType
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, KeyopsError, VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import HostUnreachable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ...module_utils._errors import HostError, KeyopsError, VaultError
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._remedies import offer
+from .._ansible.lifecycle_action import HostUnreachable
+from .._ansible.outcomes import Failure
+from .people_run import PeopleRun
 
 
 class Obstacles:

@@ -10,24 +10,16 @@ import datetime
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
-    CESSATION,
-    FOR_DEVICES,
-    KEY_COMPROMISE,
-    Cause,
-    Order,
-    Person,
-    Revocation,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import delivery_plans, row_changes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import StaffList
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import times
+from ...module_utils._remedies import offer
+from .._ledger.owner_spellings import normalize
+from .._ledger.people import People
+from .._ledger.person import CESSATION, FOR_DEVICES, KEY_COMPROMISE, Cause, Order, Person, Revocation
+from .._vault.suggestion import suggest
+from . import delivery_plans, row_changes
+from .plan_inputs import Observed
+from .staff_list import StaffList
 
 #: How long the agents have to approve a history.
 REQUEST_LIFETIME = datetime.timedelta(days=7)

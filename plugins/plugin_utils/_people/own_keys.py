@@ -14,21 +14,17 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import WORK_DIRECTORY
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import owner_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    holders,
-    ownerships,
-    unexpired_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import certified_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ...module_utils._protocol._people_keys import WORK_DIRECTORY
+from ...module_utils._stores.location import KeyLocation
+from .._incidents import owner_keys
+from .._incidents.owner_keys import KnownKeys
+from .._ledger import holders, ownerships, unexpired_certificates
+from .._ledger.key_evidence import KeyEvidence
+from .._ledger.owner_spellings import normalize
+from .._ledger.person import Person
+from .._ledger.unexpired_certificates import Certificate
+from .._owners import certified_names
+from .people_run import PeopleRun
 
 _REMEDY = "If it must be, run compromise with keyops_compromised_keys={key_id}"
 

@@ -16,28 +16,16 @@ import posixpath
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
-    FOR_DEVICES,
-    Cause,
-    Delivery,
-    Person,
-    Stage,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
-    ca_certificates,
-    file_names,
-    key_files,
-    profiles,
-    summary,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import people_evidence
+from ...module_utils._formats import canonical, times
+from ...module_utils._formats.names import join_first
+from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._protocol import _people_keys as protocol
+from .._ansible.host_reply import explain_malformed_reply
+from .._ledger import host_claims
+from .._ledger.person import FOR_DEVICES, Cause, Delivery, Person, Stage
+from .._removal import people_evidence
+from . import ca_certificates, file_names, key_files, profiles, summary
+from .people_run import PeopleRun
 
 _MAX_NAMED_PEOPLE = 10
 _ROW_FIELDS = {"token": str, "digest": str, "error": object, "warnings": list}

@@ -10,21 +10,18 @@ import posixpath
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import ArchiveSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    SendStep,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import person_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import profiles
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.key_entries import KeyEntry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plans import Plan
+from ...module_utils._formats import canonical
+from ...module_utils._protocol import _people_keys as protocol
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.key_archive import ArchiveSettings
+from .._ansible.host_reply import SendStep, explain_malformed_reply
+from .._ansible.managed_host import ManagedHost
+from .._ledger.entries import person_notes
+from .._ledger.person import Delivery, Person
+from . import profiles
+from .key_entries import KeyEntry
+from .plan_inputs import Observed, Wanted
+from .plans import Plan
 
 
 @dataclass(frozen=True)

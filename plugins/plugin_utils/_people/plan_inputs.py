@@ -12,13 +12,13 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Station, Work
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.delivered_keys import DeliveredFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, DeliveredKey, Delivery
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import StaffList
+from ...module_utils._formats import clocks, times
+from ...module_utils._protocol._people_keys import Station, Work
+from .._certificates.delivered_keys import DeliveredFacts
+from .._ledger.people import People
+from .._ledger.person import Cause, DeliveredKey, Delivery
+from .._ledger.unexpired_certificates import Certificate
+from .staff_list import StaffList
 
 
 @dataclass(frozen=True)

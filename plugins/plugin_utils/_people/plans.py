@@ -21,19 +21,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Person, Stage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
-    delivery_plans,
-    identities,
-    orders,
-    row_changes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.row_changes import Kind, RowChange
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
+from ...module_utils._formats import clocks
+from ...module_utils._remedies import offer
+from .._ledger.owner_spellings import normalize
+from .._ledger.person import Cause, Person, Stage
+from . import delivery_plans, identities, orders, row_changes
+from .plan_inputs import Observed, Wanted
+from .row_changes import Kind, RowChange
+from .staff_list import Row
 
 #: More departures than this need a confirmation, if they are also more than this share of the list.
 _MAX_DEPARTURES = 10

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import export_profiles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ...module_utils._delivery import export_profiles
+from ...module_utils._errors import OptionError
 
 DEFAULT = "windows"
 VARIABLE = "keyops_people_profile"

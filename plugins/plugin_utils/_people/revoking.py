@@ -10,22 +10,18 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotRevoked, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import OpenRevocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import lost_records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.revocations import RevocationStatus
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import departures
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
-    KEY_COMPROMISE,
-    Person,
-    Revocation,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.own_keys import SelectedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ...module_utils._errors import NotRevoked, StateError
+from ...module_utils._keys import pem
+from ...module_utils._protocol._people_keys import OpenRevocations
+from .._certificates import lost_records
+from .._incidents import revocations
+from .._incidents.revocations import RevocationStatus
+from .._ledger.entries import departures
+from .._ledger.person import KEY_COMPROMISE, Person, Revocation
+from .._ledger.unexpired_certificates import Certificate
+from . import summary
+from .own_keys import SelectedKeys
+from .people_run import PeopleRun
 
 
 def update(run: PeopleRun, outcomes: Sequence[Mapping[str, Any]] | None, serials: Sequence[str]) -> OpenRevocations:

@@ -15,14 +15,14 @@ import enum
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import logins
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.identities import has_left
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row, StaffList
+from ...module_utils._formats.names import escape_controls, join_first
+from ...module_utils._remedies import offer
+from .._ledger.owner_spellings import normalize
+from .._ledger.people import People
+from .._ledger.person import Cause, Delivery, Person
+from . import logins
+from .identities import has_left
+from .staff_list import Row, StaffList
 
 _MAX_NAMED_PEOPLE = 10
 _CONFIRMATION = "repeat this once with -e keyops_people_confirm=ID,ID for those rows"

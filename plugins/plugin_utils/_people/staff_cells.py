@@ -14,11 +14,11 @@ import re
 import unicodedata
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import purpose_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import staff_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.profiles import PROFILES
+from ...module_utils._errors import OptionError
+from ...module_utils._formats.names import escape_controls
+from .._items import purpose_names
+from . import staff_dates
+from .profiles import PROFILES
 
 #: ub-common-name (RFC 5280 appendix A.1). Some CAs count bytes.
 MAX_COMMON_NAME_BYTES = 64

@@ -15,8 +15,8 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import names
 
 VARIABLE = "keyops_people_columns"
 REQUIRED = ("id", "name", "email")

@@ -11,7 +11,7 @@ import re
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
+from ...module_utils._errors import OptionError
 
 _MONTHS = (
     "january",

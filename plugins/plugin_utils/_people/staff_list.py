@@ -17,17 +17,12 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
-    staff_cells,
-    staff_columns,
-    staff_dates,
-    staff_sources,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_sources import Record
+from ...module_utils._errors import FileError, OptionError
+from ...module_utils._formats import names, times
+from .._ansible import controller_paths
+from .._ledger import owner_spellings
+from . import staff_cells, staff_columns, staff_dates, staff_sources
+from .staff_sources import Record
 
 _VARIABLE = "keyops_people"
 _MAX_LISTED = 5

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import csv_tables, names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import staff_cells, staff_columns
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_columns import Columns
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import csv_tables, names
+from ...module_utils._fs import safe_files
+from . import staff_cells, staff_columns
+from .staff_columns import Columns
 
 _MAX_BYTES = 64 * 1024 * 1024
 _MAX_PEOPLE = 100_000

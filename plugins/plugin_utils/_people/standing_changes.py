@@ -10,26 +10,20 @@ one has left undone.
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.incidents import IncidentOptions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.remaining_copies import Copy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unexpired_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, departures
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
-    CESSATION,
-    KEY_COMPROMISE,
-    Cause,
-    Person,
-    Revocation,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.own_keys import SelectedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plans import PersonPlan
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol.incidents import IncidentOptions
+from .._ansible.outcomes import build_error_row
+from .._certificates import revocation_outcomes
+from .._incidents.departure import Departure
+from .._incidents.owner_keys import KnownKeys
+from .._incidents.remaining_copies import Copy
+from .._ledger import standing, unexpired_certificates
+from .._ledger.entries import bans, departures
+from .._ledger.person import CESSATION, KEY_COMPROMISE, Cause, Person, Revocation
+from . import summary
+from .own_keys import SelectedKeys
+from .people_run import PeopleRun
+from .plans import PersonPlan
 
 
 def apply(run: PeopleRun) -> None:

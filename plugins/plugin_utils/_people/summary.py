@@ -9,19 +9,14 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
-    FOR_DEVICES,
-    Cause,
-    Delivery,
-    Person,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import orders, row_changes, unfit_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import delivery_steps
+from ...module_utils._formats.names import escape_controls, join_first
+from ...module_utils._protocol import _people_keys as protocol
+from .._ansible.outcomes import Failure
+from .._ledger.commands import format_command, format_variable
+from .._ledger.person import FOR_DEVICES, Cause, Delivery, Person
+from .._status import delivery_steps
+from . import orders, row_changes, unfit_keys
+from .people_run import PeopleRun
 
 REVOKED = "Certificates revoked"
 CRLS = "CRLs to publish, each on its CA's machine"

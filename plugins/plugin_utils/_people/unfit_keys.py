@@ -12,23 +12,23 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import delivered_keys, due_reasons
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.due_reasons import Check, Reason
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import entry_issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.entry_issuers import EntryIssuer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import delivery_plans
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun, Settings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed
+from ...module_utils._errors import CertificateRefused
+from ...module_utils._formats import times
+from ...module_utils._formats.names import join_first
+from ...module_utils._remedies import offer
+from .._ansible.managed_host import ManagedHost
+from .._certificates import delivered_keys, due_reasons
+from .._certificates.due_reasons import Check, Reason
+from .._certificates.issuer_kinds import registry
+from .._certificates.key_facts import Criteria
+from .._ledger import signing_certificates
+from .._ledger.archive_defects import ArchiveDefect
+from .._ledger.entries import entry_issuers
+from .._ledger.entries.entry_issuers import EntryIssuer
+from .._ledger.unexpired_certificates import Certificate
+from . import delivery_plans
+from .people_run import PeopleRun, Settings
+from .plan_inputs import Observed
 
 _MAX_NAMED_PEOPLE = 10
 

@@ -13,11 +13,11 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, csv_tables
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun
+from ...module_utils._formats import canonical, csv_tables
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol import _people_keys as protocol
+from .._ledger.person import Delivery, Person
+from .people_run import PeopleRun
 
 #: Matches what a spreadsheet may turn into a number or a date, such as 007, 1E5 or MAR1.
 _NUMBER_LIKE = re.compile(r"(?=.*\d)\w[\w ./:+-]*")

@@ -14,14 +14,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import CaKeyFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
-    key_storage,
-    policy_enforcement,
-    policy_evaluation,
-    policy_loading,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Violation
+from ...module_utils._protocol.signed_certificates import CaKeyFacts
+from . import key_storage, policy_enforcement, policy_evaluation, policy_loading
+from .policy_rules import Policy, Violation
 
 _USAGE = "certificate_signing"
 

@@ -13,11 +13,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Violation
+from ...module_utils._formats.record import RecordedGroup
+from ...module_utils._protocol.common import GroupOption
+from ...module_utils._sealing.sealed_keys import RecoveryGroup
+from . import policy_evaluation
+from .policy_rules import Policy, Violation
 
 
 def evaluate(

@@ -6,14 +6,14 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_evaluation import Violations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+from ...module_utils._errors import FormatError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.key_storage import KeyFileFacts
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.host_reply import explain_malformed_reply
+from . import policy_evaluation
+from .policy_evaluation import Violations
+from .policy_rules import Policy
 
 _FILE_FIELDS = {"mode": int, "owner": str, "group": str, "encrypted": bool}
 

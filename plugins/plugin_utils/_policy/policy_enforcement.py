@@ -17,16 +17,16 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.capabilities import Capabilities
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_evaluation, policy_loading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Violation
+from ...module_utils._errors import PolicyRefused
+from ...module_utils._protocol import csr, private_key
+from ...module_utils._protocol.common import ErrorRow, GroupOption
+from ...module_utils._sealing.sealed_keys import RecoveryGroup
+from ...module_utils._stores.capabilities import Capabilities
+from ...module_utils._stores.location import KeyLocation
+from ...module_utils._usage import usages
+from .._ansible.host_reply import HostReply
+from . import policy_evaluation, policy_loading
+from .policy_rules import Policy, Violation
 
 _NONSIGNING = ("key_transport", "key_agreement")
 

@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ...module_utils._errors import PolicyError
+from ...module_utils._remedies import offer
 
 MAX_VALUES = 10_000
 MAX_CHARACTERS = 1_000_000

@@ -22,14 +22,10 @@ from typing import Any, cast
 
 import yaml
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
-    policy_limits,
-    policy_schema,
-    policy_spelling,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy, Rule
+from ...module_utils._errors import PolicyError
+from ...module_utils._options import USAGES
+from . import policy_limits, policy_schema, policy_spelling
+from .policy_rules import Policy, Rule
 
 PROFILES = ("default", "nist-sp800-57", "cnsa-2.0", "cabf-smime")
 

@@ -15,11 +15,11 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import ALGORITHMS, USAGES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.usages import EXTENDED_KEY_USAGES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_schema import Schema, SchemaProblem
+from ...module_utils._errors import OptionError
+from ...module_utils._options import ALGORITHMS, USAGES
+from ...module_utils._usage.usages import EXTENDED_KEY_USAGES
+from .._ansible import validation
+from .policy_schema import Schema, SchemaProblem
 
 #: By definition in the schema, an option that takes the same values, and its argument spec.
 _SIMILAR_OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {

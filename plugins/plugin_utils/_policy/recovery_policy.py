@@ -13,13 +13,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import PolicyError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import KeyFileFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
-    key_storage,
-    policy_evaluation,
-    policy_loading,
-)
+from ...module_utils._errors import PolicyError
+from ...module_utils._protocol.key_storage import KeyFileFacts
+from . import key_storage, policy_evaluation, policy_loading
 
 _REMEDY = "the recovery goes on. Afterwards, correct the file or replace the key with one that complies"
 

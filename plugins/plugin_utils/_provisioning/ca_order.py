@@ -20,9 +20,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import KeyItem, Row, WaitingRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths, declared_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import DeclaredCas
+from ...module_utils._protocol.key_certificate import KeyItem, Row, WaitingRow
+from .._ansible import controller_paths, declared_cas
+from .._ansible.declared_cas import DeclaredCas
 
 
 @dataclass(frozen=True)

@@ -17,14 +17,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Optional
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, key_certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostReply,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
+from ...module_utils._errors import FormatError, OptionError
+from ...module_utils._formats import canonical
+from ...module_utils._protocol import csr, key_certificate
+from .._ansible.host_reply import HostReply, explain_malformed_reply
+from .._certificates.issuer_kinds import registry
 
 _Prediction = HostReply[Optional[csr.DraftReply], csr.Row]
 _Inspection = HostReply[None, key_certificate.InspectionRow]

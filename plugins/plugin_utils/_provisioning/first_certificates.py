@@ -19,28 +19,18 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyNotFound, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
-    ItemsByModule,
-    NewKeyCheck,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import (
-    Failure,
-    OutcomeT,
-    build_error_row,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    CheckContext,
-    SubjectKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
+from ...module_utils._errors import KeyExists, KeyNotFound, KeyopsError
+from ...module_utils._key_access import key_bundles
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.key_certificate import KeyItem
+from ...module_utils._protocol.provisioned_keys import ItemsByModule, NewKeyCheck
+from ...module_utils._remedies import offer
+from ...module_utils._rotation import rotation_files
+from .._ansible.outcomes import Failure, OutcomeT, build_error_row
+from .._certificates import issuers
+from .._certificates.issuer_kinds import registry
+from .._certificates.issuer_kinds.issuer import CheckContext, SubjectKey
+from .pass_results import PassOutcome
 
 
 def list_candidates(items: ItemsByModule, expected: Collection[str]) -> list[KeyItem]:

@@ -15,29 +15,18 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
-    HeldKey,
-    ItemsByModule,
-    Preparation,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_certificates, item_mistakes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_connection import (
-    KeysHeld,
-    ProvisioningConnection,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_pass import (
-    PassSettings,
-    ProvisioningPass,
-    list_new_keys,
-)
+from ...module_utils._protocol import key_services
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.provisioned_keys import HeldKey, ItemsByModule, Preparation
+from ...module_utils._rotation import rotation_files
+from .._ansible.host_reply import HostReply
+from .._ansible.managed_host import ManagedHost
+from .._ansible.outcomes import Failure, Outcome
+from .._archive import lost_keys
+from . import first_certificates, item_mistakes
+from .pass_results import PassOutcome
+from .provisioning_connection import KeysHeld, ProvisioningConnection
+from .provisioning_pass import PassSettings, ProvisioningPass, list_new_keys
 
 
 @dataclass(frozen=True)

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.purpose_profiles import PROFILES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, short_form
+from ...module_utils._errors import OptionError
+from ...module_utils._usage.purpose_profiles import PROFILES
+from .._ansible.variable_scope import VariableScope
+from .._items import declarations, short_form
 
 #: The options of an item that decide whether its key is archived.
 _ARCHIVING_OPTIONS = ("usage", "purpose", "state", "archive")

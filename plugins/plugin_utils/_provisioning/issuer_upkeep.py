@@ -11,20 +11,17 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import engine_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import Subject
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    CrlContext,
-    Issuer,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._ca.ca_records import Records
+from ...module_utils._errors import KeyopsError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.common import ErrorRow
+from .._ansible.outcomes import build_error_row
+from .._certificates import engine_dates
+from .._certificates.ca_lineages import Subject
+from .._certificates.issuer_kinds import registry
+from .._certificates.issuer_kinds.issuer import CrlContext, Issuer
+from .._ledger.entries import observed_cas
+from .._vault.contract import Vault
 
 IssuerOption = Mapping[str, Any]
 

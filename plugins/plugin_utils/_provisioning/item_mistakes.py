@@ -15,13 +15,13 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import DEFAULT_BY_USAGE, NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import own_files, verify_option
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, key_services, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ...module_utils._algorithms import DEFAULT_BY_USAGE, NONSIGNING
+from ...module_utils._certification import own_files, verify_option
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol import csr, key_services, private_key
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.provisioned_keys import ItemsByModule
+from ...module_utils._stores.location import KeyLocation
 
 #: A function that raises OptionError for a mistake.
 _Check = Callable[[], object]
@@ -56,7 +56,7 @@ def find(items: ItemsByModule, policy: object) -> dict[str, ErrorRow]:
         return errors
 
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
+    from .._policy import policy_enforcement
 
     return merge(errors, policy_enforcement.find_csr_refusals(policy, items["csr"], predictions))
 
@@ -88,11 +88,7 @@ def _run_checks(*checks: _Check) -> list[str]:
 def _list_csr_mistakes(item: csr.KeyItem, usage: str | None) -> list[str]:
     """Return the mistakes in an item of csr. Without a usage, the options that depend on it are not checked."""
     # Not at the top: loading X.509 support takes about 50 ms, and not every key has a CSR.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-        alternative_names,
-        csr_profiles,
-        usages,
-    )
+    from ...module_utils._usage import alternative_names, csr_profiles, usages
 
     checks: list[_Check] = [partial(csr_profiles.read_subject, item)]
     checks += [partial(alternative_names.parse, name) for name in item["subject_alt_name"]]
@@ -116,7 +112,7 @@ def _predict_csr(item: csr.KeyItem, usage: str | None, algorithm: str | None) ->
     if not usage or _may_use_stored_csr(item, usage):
         return item
     # Not at the top: loading X.509 support takes about 50 ms.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+    from ...module_utils._usage import csr_profiles
 
     content = csr_profiles.build_desired_content(item, usage, "", algorithm or "")
     row = {**content.describe(), "usage": usage, "algorithm": None}
@@ -132,7 +128,7 @@ def _check_stored_csr(item: private_key.KeyItem) -> None:
     if item["request"] is None or item["state"] != "present" or not usage or not is_stored:
         return
     # Not at the top: key files need no token code.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import stored_csrs
+    from ...module_utils._stores.tokens import stored_csrs
 
     stored_csrs.check_csr_options(item["request"], usage, item["algorithm"] or DEFAULT_BY_USAGE[usage])
 
@@ -144,7 +140,7 @@ def _check_csr_file(item: csr.KeyItem) -> None:
         raise own_files.explain_key_file("path", item["path"])
     if item["mode"] is not None:
         # Not at the top: few CSRs have a mode, and the flow loads the stores.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.csr import parse_mode
+        from ...module_utils._tasks.csr import parse_mode
 
         parse_mode(item["mode"])
 

@@ -9,25 +9,10 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
-    csr,
-    key_archive,
-    key_certificate,
-    key_services,
-    private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import (
-    AnyStep,
-    ReplyT,
-    RequestT,
-    RowT,
-    Step,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import (
-    BatchConnection,
-    Inspection,
-)
+from ...module_utils._protocol import csr, key_archive, key_certificate, key_services, private_key
+from ...module_utils._protocol.provisioned_keys import ItemsByModule
+from ...module_utils._protocol.step import AnyStep, ReplyT, RequestT, RowT, Step
+from .._operations.batch_connection import BatchConnection, Inspection
 
 _GENERATING = (private_key.PROVISION, private_key.CONFIRMED)
 #: The first call of a pass has one of these steps, unless it has neither keys to generate nor keys to archive.

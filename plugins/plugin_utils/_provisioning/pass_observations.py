@@ -9,21 +9,18 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
-    ObservedKey,
-    ObservedKeys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._protocol import key_services
+from ...module_utils._protocol.provisioned_keys import Options
+from ...module_utils._stores.location import KeyLocation
+from .._certificates import observed_certificates
+from .._ledger.entries import observed_keys
+from .._ledger.entries.observed_keys import ObservedKey, ObservedKeys
+from .._ledger.held_request import HeldRequest
+from .._owners import former_owners
+from .._owners.declared_owners import OwnedItem
+from .._vault.contract import Vault
+from . import issuer_upkeep
+from .pass_results import PassOutcome
 
 
 @dataclass(frozen=True)

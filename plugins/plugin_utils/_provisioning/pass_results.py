@@ -10,13 +10,13 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import csr, key_certificate, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome, OutcomeT
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.certification import Certified
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import Isolated
+from ...module_utils._errors import KeyLost
+from ...module_utils._protocol import csr, key_certificate, private_key
+from ...module_utils._protocol.common import ErrorRow, TaskResult
+from .._ansible.outcomes import Failure, Outcome, OutcomeT
+from .._archive.archive_results import Archived
+from .._operations.certification import Certified
+from .._operations.isolation import Isolated
 
 
 @dataclass

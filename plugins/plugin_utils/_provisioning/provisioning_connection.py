@@ -8,20 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import BatchReply
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
-    BATCH,
-    HeldKey,
-    Preparation,
-    Request,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import SendStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import (
-    BatchConnection,
-    StepCall,
-)
+from ...module_utils._options import KEYS_OPTION_BY_MODULE
+from ...module_utils._protocol.batch import BatchReply
+from ...module_utils._protocol.disk_keys import DiskItem
+from ...module_utils._protocol.provisioned_keys import BATCH, HeldKey, Preparation, Request
+from .._ansible.host_reply import SendStep
+from .._operations.batch_connection import BatchConnection, StepCall
 
 _NO_KEYS: Mapping[str, object] = {option: [] for option in KEYS_OPTION_BY_MODULE.values()}
 

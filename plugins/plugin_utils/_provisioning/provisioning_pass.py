@@ -24,48 +24,29 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_kem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import MissingLibrary
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
-    csr,
-    key_archive,
-    key_certificate,
-    key_services,
-    private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing, RecoveryGroupOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, can_be_shared
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Failure, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import layered_archives, lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.current_certificates import PredictedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import destroyed_archives, location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import (
-    archiving,
-    certification,
-    generation,
-    isolation,
-    requesting,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import (
-    BatchConnection,
-    QueuedWriteFailed,
-    WriteAbandoned,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.certification import Certified
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import HOST_WIDE, Isolated
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.undeclared_roots import (
-    DeclaredRoots,
-    MayDeclare,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import csr_drafts, pass_results
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_inspections import PassInspections
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
+from ...module_utils._algorithms import is_kem
+from ...module_utils._errors import MissingLibrary
+from ...module_utils._options import KEYS_OPTION_BY_MODULE
+from ...module_utils._protocol import csr, key_archive, key_certificate, key_services, private_key
+from ...module_utils._protocol.common import Presealing, RecoveryGroupOptions
+from ...module_utils._protocol.provisioned_keys import ItemsByModule
+from ...module_utils._stores.location import KeyLocation, can_be_shared
+from .._ansible.host_reply import HostReply
+from .._ansible.managed_host import ManagedHost, Placement
+from .._ansible.outcomes import ErrorClasses, Failure, Outcome
+from .._archive import layered_archives, lost_keys
+from .._archive.archive_results import Archived
+from .._archive.sealer import Sealer
+from .._certificates.current_certificates import PredictedKey
+from .._ledger import destroyed_archives, location_notes
+from .._operations import archiving, certification, generation, isolation, requesting
+from .._operations.batch_connection import BatchConnection, QueuedWriteFailed, WriteAbandoned
+from .._operations.certification import Certified
+from .._operations.isolation import HOST_WIDE, Isolated
+from .._operations.undeclared_roots import DeclaredRoots, MayDeclare
+from . import csr_drafts, pass_results
+from .pass_inspections import PassInspections
+from .pass_results import PassOutcome
 
 _Requested = Outcome[csr.Row]
 _ALL_MODULES = tuple(KEYS_OPTION_BY_MODULE)

@@ -22,22 +22,18 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, ServiceError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import Previous, Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_states import (
-    Observation,
-    ServiceResult,
-    State,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import CertificateRefused, ServiceError
+from ...module_utils._formats import times
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.key_services import Previous, Row
+from ...module_utils._remedies import offer
+from .._certificates import issued
+from .._ledger import certificate_standing, standing
+from .._ledger.certificate_chains import Leaf
+from .._ledger.certificate_standing import RevocationCause
+from .._vault.contract import Vault
+from . import service_states
+from .service_states import Observation, ServiceResult, State
 
 #: In seconds, the pauses between the queries of a unit that is reloading.
 RELOAD_PAUSES = (1, 2, 4, 8, 15, 30)

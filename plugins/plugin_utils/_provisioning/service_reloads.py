@@ -21,10 +21,10 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from time import sleep
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import joined_results
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_outcomes, service_states
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol.common import TaskResult
+from .._ansible import joined_results
+from . import service_outcomes, service_states
 
 #: Runs ``ansible.builtin.service`` with a name and a state; in check mode if the third argument is true.
 Manager = Callable[[str, str, bool], TaskResult]

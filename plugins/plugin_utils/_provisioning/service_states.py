@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ...module_utils._formats.names import escape_controls
 
 ServiceResult = Mapping[str, Any]
 _MAX_MESSAGE_LENGTH = 400

@@ -10,18 +10,15 @@ import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    address_keys,
-    records,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.address_keys import AddressKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from ...module_utils._usage import usages
+from .._ledger import address_keys, records
+from .._ledger.address_keys import AddressKey
+from .._ledger.commands import format_command
+from .._vault.contract import Vault
 
 _SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
 

@@ -16,12 +16,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import VerifiedExport
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_export import Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import key_movements, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
+from ...module_utils._key_access.removal_evidence import VerifiedExport
+from ...module_utils._protocol.key_export import Row
+from ...module_utils._remedies import offer
+from .._ansible.managed_host import ManagedHost
+from .._ledger import key_movements, records
+from .derived_removals import DerivedRemoval
 
 
 def collect(host: ManagedHost, exports: Sequence[Row]) -> dict[str, DerivedRemoval]:

@@ -14,11 +14,11 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_evidence
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import Ban, RemovalEvidence
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.removal import CheckedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._key_access import removal_evidence
+from ...module_utils._key_access.removal_evidence import Ban, RemovalEvidence
+from ...module_utils._protocol.removal import CheckedKey
+from .._ledger import standing
+from .._vault.contract import Vault
 
 
 @dataclass(frozen=True)

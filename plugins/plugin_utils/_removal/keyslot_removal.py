@@ -12,15 +12,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotArchivedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RecoverableArchive
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.host_disks import Disk, HostDisks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import NotArchivedRefused
+from ...module_utils._key_access.key_removal import Removal
+from ...module_utils._key_access.removal_evidence import RecoverableArchive
+from ...module_utils._protocol.common import GroupOption
+from ...module_utils._remedies import offer
+from .._ansible.managed_host import ManagedHost
+from .._disks.host_disks import Disk, HostDisks
+from .._vault.contract import Vault
+from . import removal_check
 
 
 def refuse_stale_vault(vault: Vault, disks: Sequence[Disk]) -> None:

@@ -8,14 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
-    RemovalEvidence,
-    UndeliveredKey,
-    VerifiedExport,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import Work
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
+from ...module_utils._key_access.removal_evidence import RemovalEvidence, UndeliveredKey, VerifiedExport
+from ...module_utils._protocol._people_keys import Work
+from .._ledger.person import Delivery
+from .derived_removals import DerivedRemoval
 
 
 def collect_delivered(delivery: Delivery, work: Work) -> dict[str, DerivedRemoval]:

@@ -22,7 +22,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ...module_utils._errors import (
     FrozenRefused,
     KeyopsError,
     NotArchivedRefused,
@@ -30,26 +30,22 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultMoved,
     VaultRolledBack,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RecoverableArchive
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ReadGroups
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    decisions,
-    destroyed_archives,
-    freeze_standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import absences
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._key_access.key_removal import Removal
+from ...module_utils._key_access.removal_evidence import RecoverableArchive
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.managed_host import ReadGroups
+from .._archive import confirmed_archives
+from .._archive.confirmed_archives import ConfirmedArchives
+from .._ledger import decisions, destroyed_archives, freeze_standing
+from .._ledger.entries import absences
+from .._log import event_log, known_heads
+from .._membership.roster import Roster, read_roster
+from .._status import assessment, explanations
+from .._status.assessment import ArchivedKey
+from .._vault.contract import Vault
+from .._vault.open import EmptyVault
 
 _ABSENCES = {absences.LOST: "lost", absences.LEFT: "no longer an agent", absences.FAILED: "having failed a proof"}
 #: The maximum number of keys that one error describes.

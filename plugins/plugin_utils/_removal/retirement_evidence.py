@@ -8,16 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
-    OperatorRequest,
-    RemovalEvidence,
-    RetiredHolder,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.host_retirement import Row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import derived_removals
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
+from ...module_utils._key_access.removal_evidence import OperatorRequest, RemovalEvidence, RetiredHolder
+from ...module_utils._protocol.host_retirement import Row
+from .._ansible.managed_host import ManagedHost
+from .._ledger import standing
+from . import derived_removals
+from .derived_removals import DerivedRemoval
 
 
 def collect(host: ManagedHost, rows: Sequence[Row], waived: Collection[str]) -> dict[str, DerivedRemoval]:

@@ -20,22 +20,16 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Set
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyopsError,
-    RotationRefused,
-    StateError,
-    VaultMoved,
-    VaultRolledBack,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys, SharedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, holdings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import KeyopsError, RotationRefused, StateError, VaultMoved, VaultRolledBack
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._ansible import run_notes
+from .._ansible.hsm_keys import ReadSharedKeys, SharedKey
+from .._ledger import holders, holdings, standing
+from .._ledger.key_evidence import KeyEvidence
+from .._log import event_log, known_heads
+from .._vault.contract import Vault
 
 _MAX_NAMED_HOSTS = 10
 

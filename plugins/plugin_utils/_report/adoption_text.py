@@ -16,7 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ...module_utils._errors import FormatError
 
 #: The allowed members of an item's ``request`` and of the item itself, with their types, in the order of output.
 _CSR_TYPES = {

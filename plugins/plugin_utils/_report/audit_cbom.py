@@ -24,20 +24,11 @@ import json
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import (
-    DiskKeyRow,
-    FleetCertificateRow,
-    KeyRow,
-    Outcome,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds, fleet_assets
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import parse_timestamp
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import quantum_risk
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.cbom_algorithms import (
-    Algorithms,
-    CbomObject,
-    omit_unknown,
-)
+from ...module_utils._protocol.fleet_audit import DiskKeyRow, FleetCertificateRow, KeyRow, Outcome
+from .._audit import finding_kinds, fleet_assets
+from .._host_survey.host_rows import parse_timestamp
+from . import quantum_risk
+from .cbom_algorithms import Algorithms, CbomObject, omit_unknown
 
 _FLEET = "fleet"
 #: The findings that mean that keys may be missing from the inventory, even if they are accepted.

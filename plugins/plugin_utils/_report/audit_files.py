@@ -19,15 +19,15 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import HistoryEntry, Outcome
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.audit_outcome import FORMAT
+from ...module_utils._errors import FileError, FormatError, OptionError
+from ...module_utils._formats import times
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._fs import safe_files
+from ...module_utils._fs.draft_files import NewFile
+from ...module_utils._protocol.common import LogHead
+from ...module_utils._protocol.fleet_audit import HistoryEntry, Outcome
+from ...module_utils._statements.codec import Head
+from .._audit.audit_outcome import FORMAT
 
 OUTCOME = "audit.json"
 HEAD = "head.json"

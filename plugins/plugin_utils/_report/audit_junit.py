@@ -16,8 +16,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from html import escape
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import FindingRow, Outcome
+from ...module_utils._formats import names
+from ...module_utils._protocol.fleet_audit import FindingRow, Outcome
 
 _SUITE = "keyops.audit"
 #: Characters that XML 1.0 forbids in addition to control characters (section 2.2), and the second bracket of

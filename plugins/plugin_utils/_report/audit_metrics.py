@@ -10,10 +10,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import deliveries
+from ...module_utils._formats import times
+from ...module_utils._protocol.fleet_audit import Outcome
+from .._audit import finding_kinds
+from .._status import deliveries
 
 #: The labels and value of each sample of one metric.
 _Samples = Iterable[tuple[Mapping[str, str], float]]

@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 from urllib.parse import quote
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import FindingRow, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
+from ...module_utils._protocol.fleet_audit import FindingRow, Outcome
+from .._audit import finding_kinds
 
 _SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 _LEVELS = {"info": "note", "low": "note", "medium": "warning", "high": "error", "critical": "error"}

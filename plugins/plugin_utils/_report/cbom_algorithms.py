@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.host_rows import UNKNOWN, read_oid
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.quantum_risk import find_security_category
+from ...module_utils import _algorithms
+from .._host_survey.host_rows import UNKNOWN, read_oid
+from .quantum_risk import find_security_category
 
 #: A JSON object whose members the CycloneDX schema defines.
 CbomObject = dict[str, Any]

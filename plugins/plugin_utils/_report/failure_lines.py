@@ -14,8 +14,8 @@ import re
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.common import ErrorRow
 
 _INDENT = "  "
 _WIDTH = 100

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import FindingRow
+from ...module_utils._protocol.fleet_audit import FindingRow
 
 #: Fewer findings are easier to read in rows of their own.
 _MIN_GROUP_SIZE = 4

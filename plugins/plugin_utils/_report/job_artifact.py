@@ -14,9 +14,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_heads, run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.job_result import JobResult
+from ...module_utils._protocol.common import TaskResult
+from .._ansible import run_heads, run_notes
+from .job_result import JobResult
 
 #: Topics of run notes. Each note is the number of a playbook in the run.
 _STARTED = "started playbooks"

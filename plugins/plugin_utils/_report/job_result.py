@@ -16,23 +16,18 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any, Literal
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    HostError,
-    KeyLost,
-    QuorumNotReached,
-    VaultRolledBack,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.failure_lines import shorten
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.key_outcomes import Outcome, read_outcomes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.play_hosts import Host
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import screen
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.volume_states import FAILING
+from ...module_utils._errors import HostError, KeyLost, QuorumNotReached, VaultRolledBack
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.archive_status import Status
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._statements.codec import Head
+from .._ansible import quoted_variables
+from .._audit.finding_kinds import SEVERITIES
+from .._status import screen
+from .._status.volume_states import FAILING
+from .failure_lines import shorten
+from .key_outcomes import Outcome, read_outcomes
+from .play_hosts import Host
 
 _MAX_FAILURES = 25
 _MAX_NAME_LENGTH = 300

@@ -14,11 +14,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.held_requests import PENDING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import quoted_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failure_notes import HostFailure
+from ...module_utils._certification.held_requests import PENDING
+from ...module_utils._formats import age_locations
+from ...module_utils._protocol.common import ErrorRow
+from .._ansible import quoted_variables
+from .._ansible.failure_notes import HostFailure
 
 _DISK_ACTIONS = {
     "enrolled": "given a disk key",

@@ -10,9 +10,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import failure_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import read_host_variables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failure_notes import HostFailure
+from .._ansible import failure_notes
+from .._ansible.ansible_internals import read_host_variables
+from .._ansible.failure_notes import HostFailure
 
 
 @dataclass(frozen=True)

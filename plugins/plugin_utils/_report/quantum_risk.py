@@ -11,9 +11,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import lru_cache
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import KeyRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import WIREGUARD
+from ...module_utils import _algorithms
+from ...module_utils._protocol.fleet_audit import KeyRow
+from ...module_utils._protocol.private_key_info import WIREGUARD
 
 #: NIST's security categories (FIPS 203 section 8, FIPS 204 section 4).
 _CATEGORIES = {"ml-kem-512": 1, "ml-kem-768": 3, "ml-kem-1024": 5, "ml-dsa-44": 2, "ml-dsa-65": 3, "ml-dsa-87": 5}

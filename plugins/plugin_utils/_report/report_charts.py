@@ -15,12 +15,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import (
-    HistoryEntry,
-    KeyRow,
-    Outcome,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
+from ...module_utils._protocol.fleet_audit import HistoryEntry, KeyRow, Outcome
+from .._audit.finding_kinds import SEVERITIES
 
 WIDTH = 640
 #: In a bar chart: the width of the labels, the height of a row, and the height of a bar.

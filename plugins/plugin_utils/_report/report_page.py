@@ -19,26 +19,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import (
-    FindingRow,
-    HistoryEntry,
-    HostRow,
-    KeyRow,
-    Outcome,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import (
-    finding_groups,
-    quantum_risk,
-    report_verdict,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_charts import (
-    WIDTH,
-    draw_charts,
-    explain_missing_charts,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import screen
+from ...module_utils._errors import record_missing_library
+from ...module_utils._protocol.fleet_audit import FindingRow, HistoryEntry, HostRow, KeyRow, Outcome
+from .._audit.finding_kinds import SEVERITIES
+from .._status import screen
+from . import finding_groups, quantum_risk, report_verdict
+from .report_charts import WIDTH, draw_charts, explain_missing_charts
 
 try:
     import jinja2

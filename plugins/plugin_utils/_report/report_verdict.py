@@ -13,9 +13,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.fleet_audit import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import SEVERITIES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
+from ...module_utils._protocol.fleet_audit import Outcome
+from .._audit.finding_kinds import SEVERITIES
+from .._status.explanations import format_key_count
 
 
 @dataclass(frozen=True)

@@ -13,11 +13,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, QuorumNotReached
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import failure_lines
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.key_outcomes import Outcome, read_outcomes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.play_hosts import Host
+from ...module_utils._errors import KeyLost, QuorumNotReached
+from ...module_utils._formats.names import escape_controls
+from . import failure_lines
+from .key_outcomes import Outcome, read_outcomes
+from .play_hosts import Host
 
 _SHOWN = 10
 #: The steps in which a key can be listed although it has not changed.

@@ -14,15 +14,15 @@ import os
 from collections.abc import Iterator
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import Destruction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import paths, times
+from ...module_utils._fs import safe_files
+from ...module_utils._protocol.key_destruction import Row
+from ...module_utils._statements.report_statements import Destruction
+from .._ledger import records
+from .._log import event_log
+from .._vault.contract import Vault
+from . import layer_coverage
 
 #: The actions in the event log that imply a copy of the vault's contents.
 _COPYING_ACTIONS = ("deposit", "migrate", "merge")

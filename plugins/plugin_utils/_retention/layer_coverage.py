@@ -17,14 +17,14 @@ import contextlib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Set
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record, RecordedGroup
+from ...module_utils._statements.approval_statement import Approval
+from ...module_utils._statements.handover_statement import Handover
+from ...module_utils._statements.successors import NewGroup
+from .._vault import paging
+from .._vault.contract import Vault
 
 #: The kinds of statements below ``approvals/`` that are handovers.
 _HANDOVER_KINDS = ("handover", "replacement")

@@ -13,14 +13,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import would_reach_quorum
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record, RecordedAgent, RecordedGroup
+from ...module_utils._statements.quorum import would_reach_quorum
+from .._membership.roster import Roster
 
 
 @dataclass(frozen=True)

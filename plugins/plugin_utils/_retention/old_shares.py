@@ -21,21 +21,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from typing import Any, NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Result, Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Decision, Target
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, has_voted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    agent_standing,
-    current_revisions,
-    decisions,
-    destroyed_archives,
-    stored_shares,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import read_roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage, share_statements
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replaced_shares import (
+from ...module_utils._formats.record import Record, RecordedAgent
+from ...module_utils._protocol.key_destruction import Result, Row
+from ...module_utils._statements.decision_statement import Decision, Target
+from ...module_utils._statements.quorum import Poll, has_voted
+from .._ledger import agent_standing, current_revisions, decisions, destroyed_archives, stored_shares
+from .._ledger.records import ValidRevisions, list_agents
+from .._membership.roster import read_roster
+from .._vault.contract import Vault
+from . import layer_coverage, share_statements
+from .replaced_shares import (
     ReplacedShares,
     collect_successors,
     find_successors_with_shares,
@@ -44,7 +39,6 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.replac
     have_enough_successors,
     list_share_paths,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 
 
 class Batch(NamedTuple):

@@ -18,18 +18,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import compute_group_id
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record, RecordedAgent, RecordedGroup
+from ...module_utils._statements.successors import compute_group_id
+from .._ledger import records, stored_shares
+from .._ledger.records import ValidRevisions, list_agents
+from .._membership import handovers
+from .._vault.contract import Vault
+from . import share_statements
 
 
 @dataclass(frozen=True)

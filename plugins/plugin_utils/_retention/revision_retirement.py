@@ -20,36 +20,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import (
-    Record,
-    RecordedAgent,
-    RecordedGroup,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
-    RETIRE_REVISION,
-    Decision,
-    Target,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import (
-    Poll,
-    has_voted,
-    would_reach_quorum,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    decisions,
-    records,
-    retired_revisions,
-    retirement_waits,
-    stored_shares,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.retirement_waits import WaitingPeriod
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import share_statements
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import (
-    ObsoleteArchive,
-    list_current_agents,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats.record import Record, RecordedAgent, RecordedGroup
+from ...module_utils._statements.decision_statement import RETIRE_REVISION, Decision, Target
+from ...module_utils._statements.quorum import Poll, has_voted, would_reach_quorum
+from .._ledger import decisions, records, retired_revisions, retirement_waits, stored_shares
+from .._ledger.retirement_waits import WaitingPeriod
+from .._membership.roster import Roster
+from .._vault.contract import Vault
+from . import share_statements
+from .obsolete_archives import ObsoleteArchive, list_current_agents
 
 REASON = "destroy the shares of a group that has lost its quorum; the keys were archived again"
 

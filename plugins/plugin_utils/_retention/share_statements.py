@@ -14,14 +14,14 @@ import contextlib
 from collections.abc import Iterable, Iterator, Set
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import retired_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record, RecordedAgent
+from ...module_utils._statements.handover_statement import Handover
+from ...module_utils._statements.successors import NewGroup
+from .._ledger import retired_revisions
+from .._vault import paging
+from .._vault.contract import Vault
 
 #: A reference to the agent whom a handover replaces in one recorded group: the key ID, the revision number, the group
 #: name, and the ID of the departing or lost agent. The ID is empty if the whole group is replaced.

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_destruction import Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, destroyed_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats.names import join_first
+from ...module_utils._protocol.key_destruction import Row
+from ...module_utils._remedies import offer
+from .._ledger import decisions, destroyed_archives
+from .._vault.contract import Vault
 
 _FINISHED_STATES = ("destroyed", "gone", "protected")
 _MAX_AWAITED = 5

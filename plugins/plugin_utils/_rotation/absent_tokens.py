@@ -11,25 +11,17 @@ run, or cannot show that the key's certificate is current. It also does for a CA
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMissing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_reasons
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
-    InstalledCertificate,
-    KeyFacts,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    holdings,
-    observed_standing,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import ObservedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import TokenMissing
+from ...module_utils._formats import times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._stores import spellings
+from .._certificates import due_reasons
+from .._certificates.key_facts import InstalledCertificate, KeyFacts
+from .._ledger import certificate_standing, holdings, observed_standing, standing
+from .._ledger.entries.observed_keys import ObservedKey
+from .._vault.contract import Vault
+from . import key_records
+from .rotation_state import RotationState
 
 
 def skip_current_keys(state: RotationState) -> None:

@@ -16,21 +16,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    ca_dependants,
-    ca_lineages,
-    new_ca_keys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_dependants import Dependant
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import planned_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import Progress
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils._formats import times
+from ...module_utils._keys import certificate_parts
+from .._ansible.host_reply import explain_malformed_reply
+from .._certificates import ca_dependants, ca_lineages, new_ca_keys
+from .._certificates.ca_dependants import Dependant
+from . import planned_keys
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+from .rotation_peers import Peers
+from .rotation_progress import Progress
+from .rotation_state import RotationState
 
 
 def defer(state: RotationState, peers: Peers, only_finished: bool = False) -> None:

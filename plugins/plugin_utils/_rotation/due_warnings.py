@@ -10,21 +10,15 @@ import contextlib
 import datetime
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued, known_revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
-    Criteria,
-    HostFacts,
-    InstalledCertificate,
-    KeyOptions,
-    VaultFacts,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_plans
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._ca import ca_replies
+from ...module_utils._errors import CertificateRefused, FormatError
+from ...module_utils._formats import times
+from .._certificates import issued, known_revocations
+from .._certificates.key_facts import Criteria, HostFacts, InstalledCertificate, KeyOptions, VaultFacts
+from .._ledger.certificate_chains import Leaf
+from .._ledger.certificate_standing import RevocationCause
+from .._vault.contract import Vault
+from . import key_plans
 
 
 def describe_if_due(

@@ -13,13 +13,13 @@ from __future__ import annotations
 import datetime
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import PredecessorRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import key_records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._protocol.key_rotation import PredecessorRow
+from .._ledger.key_evidence import KeyEvidence
+from .._log import rotation_events
+from .._vault.contract import Vault
+from . import key_records
 
 #: How much the clocks of the controllers that write to one log may differ.
 _CLOCK_SKEW = datetime.timedelta(hours=1)

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Removal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ReadGroups
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import is_expendable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._key_access.key_removal import Removal
+from .._ansible.managed_host import ReadGroups
+from .._vault.contract import Vault
+from .planned_keys import PlannedKey
+from .predecessor_plans import is_expendable
 
 
 def keep_unrecoverable(
@@ -49,7 +49,7 @@ def keep_unrecoverable(
         return []
 
     # Not at the top: few runs remove a key, and it would add about 100 ms to each.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import removal_check
+    from .._removal import removal_check
 
     refusals = removal_check.find_refusals(vault, recovery_groups, read_inventory_groups, removals)
     for location in refusals:

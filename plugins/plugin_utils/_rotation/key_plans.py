@@ -25,8 +25,8 @@ import datetime
 import enum
 from dataclasses import dataclass, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._errors import (
     CertificateRefused,
     KeyExists,
     KeyNotFound,
@@ -34,16 +34,12 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     OptionError,
     RotationRefused,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import clocks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    absent_cas,
-    due_reasons,
-    placeholders,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.due_reasons import Check, Reason
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
+from ...module_utils._formats import clocks
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._certificates import absent_cas, due_reasons, placeholders
+from .._certificates.due_reasons import Check, Reason
+from .._certificates.key_facts import (
     Criteria,
     HostFacts,
     InstalledCertificate,
@@ -53,8 +49,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     SuppliedCertificate,
     VaultFacts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
+from .._ledger.archive_defects import ArchiveDefect
+from .._ledger.certificate_standing import RevocationCause
 
 _SHARING_PAGE = "docs/reference/rotation.md, Keys that hosts share"
 

@@ -10,17 +10,12 @@ import datetime
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    prefetching,
-    records,
-    signing_register,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import times
+from ...module_utils._formats.record import Record
+from .._ledger import prefetching, records, signing_register, standing
+from .._ledger.archive_defects import ArchiveDefect
+from .._vault.contract import Vault
 
 
 @dataclass(frozen=True)

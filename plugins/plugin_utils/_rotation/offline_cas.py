@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyNotFound
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils._errors import IssuerRefused, KeyNotFound
+from ...module_utils._formats.names import escape_controls
+from .._certificates import absent_cas
+from .key_plans import NextStep
+from .rotation_state import RotationState
 
 
 def skip_absent_keys(state: RotationState, is_offline: Callable[[str, str], bool]) -> None:

@@ -8,16 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RotationRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
-    Ban,
-    OperatorRequest,
-    ProvenSuccessor,
-    RemovalEvidence,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
+from ...module_utils._errors import RotationRefused
+from ...module_utils._key_access import removal_reasons
+from ...module_utils._key_access.removal_evidence import Ban, OperatorRequest, ProvenSuccessor, RemovalEvidence
+from ...module_utils._protocol.key_rotation import InspectionRow, KeyItem
+from .rotation_rows import CheckedRow
 
 
 def mark_predecessors(row: CheckedRow, is_issuer: Callable[[str], bool]) -> CheckedRow:

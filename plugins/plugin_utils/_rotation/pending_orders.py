@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import HeldRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import held_orders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils._protocol.key_certificate import HeldRow
+from .._certificates import held_orders
+from .planned_keys import PlannedKey
+from .rotation_state import RotationState
 
 
 def stop_if_pending(state: RotationState, key: PlannedKey) -> bool:

@@ -11,24 +11,19 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation, build_successor_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    ca_lineages,
-    due_dates,
-    known_revocations,
-    placeholders,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
+from ...module_utils._ca import ca_replies
+from ...module_utils._ca.ca_records import Records
+from ...module_utils._discovery import describe
+from ...module_utils._errors import FormatError, KeyopsError
+from ...module_utils._formats import times
+from ...module_utils._protocol.key_rotation import KeyItem
+from ...module_utils._protocol.key_rotation_info import OldKeyRow, Row
+from ...module_utils._rotation import rotation_files
+from ...module_utils._stores.location import KeyLocation, build_successor_name
+from ...module_utils._usage import certificate_reading
+from .._ansible.hsm_keys import ReadSharedKeys
+from .._certificates import ca_lineages, due_dates, known_revocations, placeholders
+from .._certificates.key_facts import (
     Criteria,
     HostFacts,
     InstalledCertificate,
@@ -37,33 +32,20 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key
     SuppliedCertificate,
     VaultFacts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import archive_defects, holders, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    fresh_successors,
-    issuer_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.holders import Sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
-    inherited_keys,
-    key_plans,
-    key_records,
-    old_ca_keys,
-    predecessor_plans,
-    rotation_rows,
-    switch_guard,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import KeyPlan
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_records import KeyRecords
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._ledger import archive_defects, holders, standing
+from .._ledger.certificate_standing import RevocationCause
+from .._ledger.entries import fresh_successors, issuer_notes
+from .._ledger.holders import Sharers
+from .._ledger.key_evidence import KeyEvidence
+from .._removal import token_removal
+from .._vault.contract import Vault
+from . import inherited_keys, key_plans, key_records, old_ca_keys, predecessor_plans, rotation_rows, switch_guard
+from .key_plans import KeyPlan
+from .key_records import KeyRecords
+from .rotation_rows import CheckedRow
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.renewal_information import (
-        RenewalAdvice,
-    )
+    from .._certificates.acme.renewal_information import RenewalAdvice
 
 
 @dataclass(frozen=True)
@@ -489,7 +471,7 @@ def ask_acme_servers(
     if not any(item["acme"] for item in items):
         return {}, []
     # Not at the top: loading the ACME code costs about 90 ms per run, and it needs an optional library.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
+    from .._certificates.acme import renewal_information
 
     advised_rows, warnings = renewal_information.add_renewal_times(rows, items, now)
     return {row["key"]: row for row in advised_rows}, warnings

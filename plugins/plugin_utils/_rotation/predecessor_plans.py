@@ -10,18 +10,14 @@ import datetime
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import periods, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import ProvenSuccessor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
-    InspectionRow,
-    KeyItem,
-    PredecessorRow,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_records import KeyRecords
+from ...module_utils._formats import periods, times
+from ...module_utils._key_access import removal_reasons
+from ...module_utils._key_access.removal_evidence import ProvenSuccessor
+from ...module_utils._protocol.key_rotation import InspectionRow, KeyItem, PredecessorRow
+from ...module_utils._protocol.key_rotation_info import OldKeyRow
+from ...module_utils._stores.location import KeyLocation
+from .._certificates.key_facts import Criteria
+from .key_records import KeyRecords
 
 
 @dataclass(frozen=True)

@@ -6,13 +6,13 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import key_id_placeholder
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issued
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.unknown_names import Names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import key_id_placeholder
+from ...module_utils._keys import pem
+from .._certificates import issued
+from .._items.unknown_names import Names
+from .._ledger import holdings
+from .._vault.contract import Vault
 
 #: RFC 4514 has no name for this attribute, so a formatted subject has its OID.
 _EMAIL_ADDRESS = "1.2.840.113549.1.9.1="

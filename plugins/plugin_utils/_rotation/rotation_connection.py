@@ -11,28 +11,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
-    key_archive,
-    key_certificate,
-    key_rotation,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.batch import BatchReply, BatchStep
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import (
-    BATCH,
-    Request,
-    WatchedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    SendStep,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import (
-    BatchConnection,
-    Inspection,
-    StepCall,
-)
+from ...module_utils._errors import FormatError
+from ...module_utils._protocol import key_archive, key_certificate, key_rotation
+from ...module_utils._protocol.batch import BatchReply, BatchStep
+from ...module_utils._protocol.disk_keys import DiskItem
+from ...module_utils._protocol.rotated_keys import BATCH, Request, WatchedKey
+from .._ansible.host_reply import SendStep, explain_malformed_reply
+from .._operations.batch_connection import BatchConnection, Inspection, StepCall
 
 KeyInspection = Inspection[key_rotation.InspectionReply, key_rotation.InspectionRow]
 

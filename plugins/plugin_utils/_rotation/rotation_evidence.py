@@ -8,19 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
-    AcceptedLoss,
-    RemovalEvidence,
-    UnusedSuccessor,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import derived_removals
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._key_access.removal_evidence import AcceptedLoss, RemovalEvidence, UnusedSuccessor
+from ...module_utils._protocol.private_key import KeyItem
+from ...module_utils._stores.location import KeyLocation
+from .._ledger import holders, signing_register
+from .._ledger.key_evidence import KeyEvidence
+from .._removal import derived_removals
+from .._removal.derived_removals import DerivedRemoval
+from .._vault.contract import Vault
+from .rotation_state import RotationState
 
 
 def collect(

@@ -8,15 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
-    InspectionReply,
-    InspectionRow,
-    KeyItem,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_rows
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
+from ...module_utils._protocol.key_rotation import InspectionReply, InspectionRow, KeyItem
+from .._ansible.host_reply import HostReply
+from .._archive import lost_keys
+from . import rotation_rows
+from .rotation_rows import CheckedRow
 
 InspectionReport = HostReply[InspectionReply, InspectionRow]
 

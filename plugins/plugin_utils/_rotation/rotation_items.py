@@ -10,27 +10,27 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation, key_services, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, GroupOption
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import LimitOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import ArchiveSettings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import ca_limits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys, derived_items
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.declared_keys import Warn
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
+from ...module_utils import _options
+from ...module_utils._errors import FormatError, OptionError
+from ...module_utils._protocol import key_rotation, key_services, private_key
+from ...module_utils._protocol.common import ArgumentSpec, GroupOption
+from ...module_utils._protocol.csr_content import LimitOptions
+from ...module_utils._protocol.key_archive import ArchiveSettings
+from ...module_utils._protocol.rotated_keys import Options
+from ...module_utils._remedies import offer
+from ...module_utils._stores import spellings
+from ...module_utils._usage import ca_limits
+from .._ansible import validation
+from .._archive import key_locations
+from .._certificates import issuers
+from .._certificates.issuer_kinds import registry
+from .._declaration import declared_keys, derived_items
+from .._declaration.declared_keys import Warn
+from .._items import unknown_names
+from .._items.declarations import Declaration
+from .._owners import declared_owners
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
 
 #: By module, the argument spec with its option ``keys``.
 _SPECS: dict[str, ArgumentSpec] = {

@@ -9,31 +9,18 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_chains,
-    observed_standing,
-    prefetching,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_standing import RevocationCause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    key_notes,
-    managed_keys,
-    observed_keys,
-    reported_revocations,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
-    Certificate,
-    ObservedKey,
-    ObservedKeys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import former_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._keys import pem
+from .._certificates import observed_certificates
+from .._ledger import certificate_chains, observed_standing, prefetching
+from .._ledger.certificate_standing import RevocationCause
+from .._ledger.entries import key_notes, managed_keys, observed_keys, reported_revocations
+from .._ledger.entries.observed_keys import Certificate, ObservedKey, ObservedKeys
+from .._ledger.held_request import HeldRequest
+from .._owners import former_owners
+from .._provisioning import issuer_upkeep
+from .rotation_rows import CheckedRow
+from .rotation_state import RotationState
 
 
 def record(state: RotationState) -> list[str]:

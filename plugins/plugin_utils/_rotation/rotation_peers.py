@@ -15,12 +15,12 @@ from dataclasses import dataclass
 from functools import cache, partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.holders import Sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import list_unknown
+from ...module_utils._errors import OptionError
+from ...module_utils._remedies import offer
+from ...module_utils._stores import spellings
+from .._ansible import run_notes
+from .._ledger.holders import Sharers
+from .._vault.suggestion import list_unknown
 
 
 @dataclass(frozen=True)

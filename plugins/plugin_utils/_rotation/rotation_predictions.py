@@ -13,16 +13,16 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import layered_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_pass import find_unarchivable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_preparation, rotation_steps
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import InspectedKey, PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import ModuleLists
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import CheckedRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils._errors import CertificateRefused
+from ...module_utils._remedies import offer
+from .._archive import layered_archives
+from .._provisioning.provisioning_pass import find_unarchivable
+from . import rotation_preparation, rotation_steps
+from .key_plans import NextStep
+from .planned_keys import InspectedKey, PlannedKey
+from .rotation_items import ModuleLists
+from .rotation_rows import CheckedRow
+from .rotation_state import RotationState
 
 
 def stop_failing_keys(state: RotationState) -> None:

@@ -12,39 +12,25 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    IssuerRefused,
-    KeyopsError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
-    csr,
-    key_archive,
-    key_certificate,
-    private_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import AnyStep
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import task_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
-    first_certificates,
-    item_mistakes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_pass import (
-    PassSettings,
-    ProvisioningPass,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import pending_orders, rotation_steps
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import ModuleLists
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils._errors import IssuerRefused, KeyopsError
+from ...module_utils._protocol import csr, key_archive, key_certificate, private_key
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.step import AnyStep
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.host_reply import HostFailed
+from .._archive import lost_keys
+from .._certificates import task_files
+from .._ledger import freeze_standing
+from .._operations import archiving
+from .._provisioning import first_certificates, item_mistakes
+from .._provisioning.pass_results import PassOutcome
+from .._provisioning.provisioning_pass import PassSettings, ProvisioningPass
+from . import pending_orders, rotation_steps
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+from .rotation_items import ModuleLists
+from .rotation_state import RotationState
 
 #: The modules whose operations call the host, in their order, and their steps.
 _STEPS_BY_MODULE: dict[str, Collection[AnyStep]] = {

@@ -16,15 +16,15 @@ from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import HeldRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation_info import OldKeyRow, Row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import build_error_row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_lineages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_dependants import Dependant
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_outcomes import Notification
+from ...module_utils._errors import KeyopsError
+from ...module_utils._protocol import disk_keys
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.key_certificate import HeldRow
+from ...module_utils._protocol.key_rotation_info import OldKeyRow, Row
+from .._ansible.outcomes import build_error_row
+from .._certificates import ca_lineages
+from .._certificates.ca_dependants import Dependant
+from .._provisioning.service_outcomes import Notification
 
 #: The most groups of keys that one run tries again. Each attempt may interrupt their service.
 _MAX_RETRIES = 8

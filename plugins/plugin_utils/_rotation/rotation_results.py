@@ -6,32 +6,19 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _algorithms
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    CertificateRefused,
-    OptionError,
-    ServiceError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_successor_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, build_error_row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
-    rotation_observations,
-    shared_switches,
-    supplied_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import (
-    Progress,
-    UncertifiedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils import _algorithms
+from ...module_utils._errors import CertificateRefused, OptionError, ServiceError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._remedies import offer
+from ...module_utils._rotation import rotation_files
+from ...module_utils._stores.location import build_successor_name
+from .._ansible.outcomes import Failure, build_error_row
+from . import rotation_observations, shared_switches, supplied_certificates
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+from .rotation_progress import Progress, UncertifiedKey
+from .rotation_state import RotationState
 
 
 def request_tasks(state: RotationState) -> None:

@@ -10,21 +10,13 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, TypeVar, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
-    InspectionReply,
-    InspectionRow,
-    KeyItem,
-    Row,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostReply,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import successor_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical, times
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._protocol.key_rotation import InspectionReply, InspectionRow, KeyItem, Row
+from .._ansible.host_reply import HostReply, explain_malformed_reply
+from .._certificates import successor_certificates
+from .._ledger import certificate_chains
 
 #: For each kind of row, the members that are never None with their types, and the members that are a string or None.
 _INSPECTION_FIELDS = {

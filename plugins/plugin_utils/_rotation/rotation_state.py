@@ -10,38 +10,30 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation, key_services
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import AnyStep, RowT
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.holders import Sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import isolation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import Inspection
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import ItemT
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.issuer_upkeep import Upkeep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import planned_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import InspectedKey, PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_connection import (
-    KeyInspection,
-    RotationConnection,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_inspections import (
-    InspectionReport,
-    Inspections,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import RotationItems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import Progress
+from ...module_utils._protocol import key_archive, key_rotation, key_services
+from ...module_utils._protocol.common import Diff, ErrorRow
+from ...module_utils._protocol.rotated_keys import Options
+from ...module_utils._protocol.step import AnyStep, RowT
+from .._ansible.host_reply import HostFailed, HostReply
+from .._ansible.managed_host import ManagedHost, Placement
+from .._ansible.outcomes import Outcome
+from .._archive import lost_keys
+from .._certificates.key_facts import Criteria
+from .._ledger.holders import Sharers
+from .._operations import isolation
+from .._operations.batch_connection import Inspection
+from .._operations.isolation import ItemT
+from .._provisioning.issuer_upkeep import Upkeep
+from . import planned_keys
+from .key_plans import NextStep
+from .planned_keys import InspectedKey, PlannedKey
+from .rotation_connection import KeyInspection, RotationConnection
+from .rotation_inspections import InspectionReport, Inspections
+from .rotation_items import RotationItems
+from .rotation_progress import Progress
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.renewal_information import (
-        RenewalAdvice,
-    )
+    from .._certificates.acme.renewal_information import RenewalAdvice
 
 
 @dataclass

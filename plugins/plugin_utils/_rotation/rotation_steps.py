@@ -10,29 +10,23 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, RotationRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import RemovalEvidence
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive, key_rotation, private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, generation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
-    kept_predecessors,
-    predecessor_plans,
-    recorded_names,
-    rotation_evidence,
-    switching,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_inspections import InspectionReport
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import ModuleLists
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils._errors import KeyopsError, RotationRefused
+from ...module_utils._key_access import removal_reasons
+from ...module_utils._key_access.removal_evidence import RemovalEvidence
+from ...module_utils._protocol import key_archive, key_rotation, private_key
+from ...module_utils._remedies import offer
+from .._ansible.outcomes import Outcome
+from .._archive import lost_keys
+from .._archive.sealer import Sealer
+from .._declaration import derived_items
+from .._ledger import records
+from .._operations import archiving, generation
+from . import kept_predecessors, predecessor_plans, recorded_names, rotation_evidence, switching
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+from .rotation_inspections import InspectionReport
+from .rotation_items import ModuleLists
+from .rotation_state import RotationState
 
 
 def forget_outdated_notifications(state: RotationState) -> None:

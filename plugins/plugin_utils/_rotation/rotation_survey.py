@@ -8,40 +8,24 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    IssuerRefused,
-    OwnerRefused,
-    RotationRefused,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export_info, key_services
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import CERTIFICATES
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    observed_standing,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    managed_keys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.batch_connection import Inspection
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
-    due_warnings,
-    offline_cas,
-    planned_keys,
-    rotation_peers,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ...module_utils._algorithms import NONSIGNING
+from ...module_utils._errors import IssuerRefused, OwnerRefused, RotationRefused, VaultForbidden
+from ...module_utils._formats import times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol import key_export_info, key_services
+from ...module_utils._protocol.rotated_keys import CERTIFICATES
+from .._certificates import due_dates
+from .._ledger import certificate_standing, observed_standing, standing
+from .._ledger.entries import managed_keys
+from .._operations.batch_connection import Inspection
+from .._owners import declared_owners
+from .._provisioning import issuer_upkeep
+from .._vault.open import EmptyVault
+from . import due_warnings, offline_cas, planned_keys, rotation_peers
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+from .rotation_peers import Peers
+from .rotation_state import RotationState
 
 _ServiceInspection = Inspection[key_services.UpdateReply, key_services.Row]
 _ExportInspection = Inspection[None, key_export_info.Row]

@@ -23,34 +23,22 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import RotationRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    fresh_successors,
-    key_notes,
-    token_users,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import format_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
-    rotation_preparation,
-    switch_guard,
-    switching,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import REPLACING_STEPS, NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import (
-    FIRST_PASS,
-    JOINING_PASS,
-    SWITCHING_PASS,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils._errors import RotationRefused
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol import key_rotation
+from ...module_utils._remedies import offer
+from .._ansible import hsm_keys
+from .._ansible.outcomes import Outcome
+from .._ledger import holders
+from .._ledger.entries import fresh_successors, key_notes, token_users
+from .._ledger.key_evidence import KeyEvidence
+from .._removal.token_removal import format_hosts
+from . import rotation_preparation, switch_guard, switching
+from .key_plans import REPLACING_STEPS, NextStep
+from .planned_keys import PlannedKey
+from .rotation_peers import Peers
+from .rotation_progress import FIRST_PASS, JOINING_PASS, SWITCHING_PASS
+from .rotation_state import RotationState
 
 
 def begin_task(state: RotationState, peers: Peers, is_in_lockstep: bool) -> None:

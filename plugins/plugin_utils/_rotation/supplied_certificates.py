@@ -13,21 +13,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import (
-    INSTALL_SUPPLIED,
-    REMOVE_SUPPLIED,
-    SuppliedRequest,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.step import Step
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_chains, key_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils._formats import canonical
+from ...module_utils._protocol.key_rotation import KeyItem
+from ...module_utils._protocol.rotated_keys import INSTALL_SUPPLIED, REMOVE_SUPPLIED, SuppliedRequest
+from ...module_utils._protocol.step import Step
+from .._ansible.host_reply import explain_malformed_reply
+from .._ansible.outcomes import Outcome
+from .._ledger.entries import ca_chains, key_notes
+from . import rotation_steps
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+from .rotation_state import RotationState
 
 
 def install(state: RotationState) -> None:

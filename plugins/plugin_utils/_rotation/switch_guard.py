@@ -13,12 +13,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.token_removal import Obstacle, format_hosts
+from ...module_utils._algorithms import NONSIGNING
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.key_rotation import InspectionRow, KeyItem
+from ...module_utils._stores.location import KeyLocation
+from .._ansible import hsm_keys
+from .._removal.token_removal import Obstacle, format_hosts
 
 
 def select_sharers(item: KeyItem, hosts: Iterable[str], read_shared_keys: hsm_keys.ReadSharedKeys) -> list[str]:

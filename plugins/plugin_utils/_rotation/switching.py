@@ -21,37 +21,30 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FrozenRefused, NotArchivedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import removal_evidence, removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import Ban, ProvenSuccessor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import (
-    KeyJob,
-    ManagedHost,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import confirmed_archives, lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.confirmed_archives import ConfirmedArchives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims, records, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_chains, key_notes, token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import rotation_events
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import hsm_sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import derived_removals, token_removal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import old_ca_keys, rotation_rows, switch_guard
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.predecessor_plans import only_signs
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_rows import (
-    CheckedRow,
-    get_key_ids,
-    get_next_key_id,
-)
+from ...module_utils._errors import FrozenRefused, NotArchivedRefused
+from ...module_utils._formats import times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._key_access import removal_evidence, removal_reasons
+from ...module_utils._key_access.removal_evidence import Ban, ProvenSuccessor
+from ...module_utils._keys.containers import age
+from ...module_utils._protocol import key_rotation as protocol
+from ...module_utils._protocol.common import Diff, TaskResult
+from ...module_utils._stores.age import item_options as age_options
+from ...module_utils._stores.location import AGE, KeyLocation
+from .._ansible.host_reply import HostReply
+from .._ansible.managed_host import KeyJob, ManagedHost
+from .._ansible.outcomes import Outcome
+from .._archive import confirmed_archives, lost_keys
+from .._archive.confirmed_archives import ConfirmedArchives
+from .._ledger import host_claims, records, standing
+from .._ledger.entries import ca_chains, key_notes, token_users
+from .._ledger.records import RevisionsByKey
+from .._log import rotation_events
+from .._operations import hsm_sharers
+from .._removal import derived_removals, token_removal
+from . import old_ca_keys, rotation_rows, switch_guard
+from .predecessor_plans import only_signs
+from .rotation_rows import CheckedRow, get_key_ids, get_next_key_id
 
 _InspectionReply = HostReply[protocol.InspectionReply, protocol.InspectionRow]
 

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import displaced_keys, lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import former_names, hsm_sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
+from ...module_utils._stores import spellings
+from ...module_utils._stores.location import KeyLocation
+from .._archive import displaced_keys, lost_keys
+from .._ledger import holdings
+from .._operations import former_names, hsm_sharers
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+from .rotation_state import RotationState
 
 
 def check(state: RotationState) -> None:

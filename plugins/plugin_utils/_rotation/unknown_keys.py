@@ -11,23 +11,23 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import SigningKeyFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import late_registration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import isolation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import rotation_steps
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ...module_utils import _options
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._protocol import private_key
+from ...module_utils._protocol.key_archive import SigningKeyFacts
+from .._ansible import validation
+from .._ansible.host_reply import HostFailed
+from .._ansible.outcomes import Outcome
+from .._archive import late_registration
+from .._ledger import signing_register
+from .._ledger.entries import owner_notes
+from .._operations import isolation
+from .._owners import declared_owners
+from .._vault.open import EmptyVault
+from . import rotation_steps
+from .key_plans import NextStep
+from .planned_keys import PlannedKey
+from .rotation_state import RotationState
 
 
 def record(state: RotationState) -> None:

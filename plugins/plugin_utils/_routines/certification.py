@@ -13,18 +13,16 @@ from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequenc
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, IssuerRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import HeldRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.tasks_issuer import (
-    TasksIssuer,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import Answer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Ticket
+from ...module_utils._errors import HostError, IssuerRefused
+from ...module_utils._protocol.key_certificate import HeldRow
+from .._certificates import issuers
+from .._certificates.issuer_kinds.tasks_issuer import TasksIssuer
+from .._declaration import declared_keys
+from .._errands import kinds, problems
+from .._errands.errand import Answer
+from .._errands.problems import Problem
+from .._items import declarations
+from .run import Run, Ticket
 
 #: An item of key_certificate's return value ``waiting``.
 Row = Mapping[str, Any]

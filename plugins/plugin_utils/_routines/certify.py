@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import pending_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
+from ...module_utils._protocol.common import TaskResult
+from .._declaration import declared_keys
+from .._errands import problems
+from .._errands.problems import Problem
+from . import pending_requests
+from .certification import Certification, WaitingCsr
+from .routine import Routine, select_values
+from .run import Run, Stopped
 
 
 class Inputs(TypedDict):

@@ -10,13 +10,13 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants, crl_renewals
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Ticket
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_services
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import delivered_crls
+from ...module_utils._errors import HostError
+from .._certificates import ca_dependants, crl_renewals
+from .._errands import kinds, problems
+from .._errands.problems import Problem
+from .._tasks import key_services
+from .._trust import delivered_crls
+from .run import Run, Ticket
 
 #: By the position of an item or entry that has it, each issuer.
 Issuers = Mapping[int, Mapping[str, Any]]

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_locations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration.derived_items import build_waiting_item
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Row, WaitingCsr
+from .._archive import key_locations
+from .._declaration import declared_keys
+from .._declaration.derived_items import build_waiting_item
+from .._items.declarations import Declaration
+from .certification import Row, WaitingCsr
 
 #: The inputs of both routines that are also options of provisioned_keys.
 _ARCHIVE_SETTINGS = ("key_owner", "recovery_groups", "minimum_threshold", "on_refusal")

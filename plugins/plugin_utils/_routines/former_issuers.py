@@ -13,14 +13,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory, InventoryCa
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import build_address
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import canonical
+from ...module_utils._protocol.issuer_types import RevocationRow
+from .._ansible.ca_inventory import CaInventory, InventoryCa
+from .._ansible.declared_cas import build_address
+from .._certificates import revocation_outcomes
+from .._errands import kinds
+from .run import Run
 
 
 def ask(run: Run, offers: Sequence[Mapping[str, Any]], rows: Sequence[RevocationRow]) -> list[RevocationRow]:

@@ -10,15 +10,12 @@ import re
 from collections.abc import Mapping, Sequence
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import QuorumNotReached
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import (
-    HistoryRequest,
-    HistoryResult,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.key_recovery import write_joint_letters
+from ...module_utils._errors import QuorumNotReached
+from ...module_utils._protocol._people_keys import HistoryRequest, HistoryResult
+from ...module_utils._protocol.common import ErrorRow, TaskResult
+from .._ansible.variable_scope import VariableScope
+from .._tasks.key_recovery import write_joint_letters
+from .run import Run, Stopped
 
 #: By option of recovery_request.
 _REQUESTER_VARIABLES = {

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import held_orders
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
+from .._certificates import held_orders
+from .._errands import problems
+from .._errands.problems import Problem
+from .._items.declarations import Declaration
 
 
 def list_problems(

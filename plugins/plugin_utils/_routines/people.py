@@ -9,22 +9,17 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import OpenRevocations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import present_cas, revocation_offers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import CESSATION
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import (
-    crls,
-    history_recovery,
-    people_roots,
-    revoke,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol._people_keys import OpenRevocations
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.variable_scope import VariableScope
+from .._certificates import present_cas, revocation_offers
+from .._errands import problems
+from .._ledger.person import CESSATION
+from . import crls, history_recovery, people_roots, revoke
+from .certification import Certification, WaitingCsr
+from .routine import Routine, select_values
+from .run import Run, Stopped
 
 #: By option, the variables that only deliveries need, and that often read files.
 _DELIVERY_VARIABLES = {

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ca_inventory
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import trust_lists
+from ...module_utils._errors import KeyopsError
+from .._ansible import ca_inventory
+from .._ansible.variable_scope import VariableScope
+from .._errands import kinds
+from .._trust import trust_lists
+from .run import Run
 
 
 def evaluate(run: Run) -> list[object]:

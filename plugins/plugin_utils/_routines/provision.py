@@ -18,25 +18,16 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileMissing,
-    HostError,
-    KeyLost,
-    PolicyRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys, required_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, order, problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import (
-    declared_csrs,
-    pending_requests,
-    services,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
+from ...module_utils._errors import FileMissing, HostError, KeyLost, PolicyRefused
+from ...module_utils._protocol.common import TaskResult
+from .._declaration import declared_keys, required_archives
+from .._errands import kinds, order, problems
+from .._errands.problems import Problem
+from .._items import declarations
+from . import declared_csrs, pending_requests, services
+from .certification import Certification, WaitingCsr
+from .routine import Routine, select_values
+from .run import Run, Stopped
 
 
 class Inputs(TypedDict, total=False):

@@ -10,18 +10,16 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.tasks_issuer import (
-    TasksIssuer,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import former_issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Ticket
+from ...module_utils._keys import certificate_parts, pem
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.issuer_types import RevocationRow
+from .._certificates import revocation_outcomes
+from .._certificates.issuer_kinds.tasks_issuer import TasksIssuer
+from .._errands import kinds
+from .._errands.problems import Problem
+from . import former_issuers
+from .routine import Routine
+from .run import Run, Ticket
 
 
 class Inputs(TypedDict, total=False):

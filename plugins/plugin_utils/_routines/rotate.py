@@ -17,19 +17,19 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HostError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import HostUnreachable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_dependants, crl_renewals
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, order, problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import Requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import crls, declared_csrs, services
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.certification import Certification, WaitingCsr
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine, select_values
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run, Stopped
+from ...module_utils._errors import HostError, OptionError
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.lifecycle_action import HostUnreachable
+from .._certificates import ca_dependants, crl_renewals
+from .._declaration import declared_keys
+from .._errands import kinds, order, problems
+from .._errands.problems import Problem
+from .._items import declarations
+from .._rotation.rotation_progress import Requests
+from . import crls, declared_csrs, services
+from .certification import Certification, WaitingCsr
+from .routine import Routine, select_values
+from .run import Run, Stopped
 
 
 class Inputs(TypedDict, total=False):

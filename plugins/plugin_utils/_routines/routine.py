@@ -11,14 +11,14 @@ import dataclasses
 from collections.abc import Mapping
 from typing import Any, ClassVar, Generic, TypedDict, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import HostUnreachable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import order, problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Board, Pause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import WAIT, Journal, Paused, Run, Stopped
+from ...module_utils._errors import KeyopsError
+from ...module_utils._protocol.common import TaskResult
+from .._ansible import run_files
+from .._ansible.lifecycle_action import HostUnreachable
+from .._ansible.play_access import PlayAccess
+from .._errands import order, problems
+from .._errands.board import Board, Pause
+from .run import WAIT, Journal, Paused, Run, Stopped
 
 InputsT = TypeVar("InputsT")
 

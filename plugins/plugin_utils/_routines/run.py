@@ -17,13 +17,13 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Generic, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import HostUnreachable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import Entry, PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import order, problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Pause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import Answer, Errand, ReplyT
+from ...module_utils._errors import OptionError, StateError
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.lifecycle_action import HostUnreachable
+from .._ansible.play_access import Entry, PlayAccess
+from .._errands import order, problems
+from .._errands.board import Pause
+from .._errands.errand import Answer, Errand, ReplyT
 
 ValueT = TypeVar("ValueT")
 #: The name and the result of each step so far, as JSON values.

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import services
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.routine import Routine
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run
+from ...module_utils._protocol.common import TaskResult
+from .._declaration import declared_keys
+from .._errands import problems
+from . import services
+from .routine import Routine
+from .run import Run
 
 
 class Inputs(TypedDict, total=False):

@@ -11,15 +11,15 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, order, problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import Answer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.problems import Problem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_services
+from ...module_utils._errors import StateError
+from ...module_utils._protocol.common import TaskResult
+from .._declaration import declared_keys
+from .._errands import kinds, order, problems
+from .._errands.errand import Answer
+from .._errands.problems import Problem
+from .._items.declarations import Declaration
+from .._tasks import key_services
+from .run import Run
 
 
 @dataclass(frozen=True)
@@ -91,7 +91,7 @@ class Services:
         The arguments are those of a ``Membership``.
         """
         # Not at the top: most hosts have neither file.
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import members
+        from .._trust import members
 
         run = self._run
         items = declared_keys.select(self._declared, "key_services", self._settings.issuer, True, run.warn)

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import Any, ClassVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ansible_internals
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import Entry, PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import routine
+from ...module_utils._errors import KeyopsError
+from ...module_utils._protocol.common import TaskResult
+from .._ansible import ansible_internals
+from .._ansible.lifecycle_action import LifecycleAction
+from .._ansible.play_access import Entry, PlayAccess
+from .._errands import problems
+from . import routine
 
 
 class CallingAction(LifecycleAction):

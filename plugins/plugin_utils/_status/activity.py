@@ -15,49 +15,23 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    BannedRefused,
-    FormatError,
-    HostRefused,
-    ObjectNotFound,
-    RecoveryError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
-    DecisionRow,
-    DrillRow,
-    RequestRow,
-    VoteSummary,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import (
-    approval_statement,
-    decision_statement,
-    request_statement,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import (
-    RETIRE_REVISION,
-    SHARE_PURPOSES,
-    Decision,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests, vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    alarms,
-    current_revisions,
-    decisions,
-    exported_certificates,
-    kinds,
-    lost_bans,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, policy_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import BannedRefused, FormatError, HostRefused, ObjectNotFound, RecoveryError
+from ...module_utils._formats import paths, times
+from ...module_utils._formats.record import Record
+from ...module_utils._protocol.archive_status import DecisionRow, DrillRow, RequestRow, VoteSummary
+from ...module_utils._statements import approval_statement, decision_statement, request_statement
+from ...module_utils._statements.decision_statement import RETIRE_REVISION, SHARE_PURPOSES, Decision
+from ...module_utils._statements.event_statement import Event
+from ...module_utils._statements.quorum import Poll, count_votes
+from ...module_utils._statements.request_statement import RecoveryRequest
+from .._approvals import stored_requests, vault_contents
+from .._ledger import alarms, current_revisions, decisions, exported_certificates, kinds, lost_bans
+from .._log import event_index, policy_notes
+from .._membership.roster import Roster
+from .._vault import paging
+from .._vault.contract import Vault
+from .assessment import Recoverability
+from .survey import Survey
 
 #: The actions of the events that ``read_activity`` needs.
 ACTIONS = ("recover", "recover_data", "protect", "retire", "lift_hold", "deposit")

@@ -18,12 +18,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow.deposits import Deposit
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.freeze_standing import FrozenKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
+from ...module_utils._disks import locations
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record, RecordedGroup
+from .._escrow.deposits import Deposit
+from .._ledger.freeze_standing import FrozenKey
+from .._membership.roster import Agent, Roster
 
 # The reasons why a key is not recoverable.
 DESTROYED = "destroyed"

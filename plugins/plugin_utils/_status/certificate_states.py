@@ -11,46 +11,20 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
-    CaRow,
-    CertificateSummary,
-    HeldRequestRow,
-    InstalledRow,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    absent_cas,
-    due_dates,
-    due_reasons,
-    engine_dates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
-    Criteria,
-    InstalledCertificate,
-    KeyFacts,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificates_in_use,
-    known_cas,
-    member_crls,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificates_in_use import CertificateInUse
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    ca_copies,
-    observed_cas,
-    observed_keys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
-    Certificate,
-    ObservedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.observed_standing import WITHDRAWN, NotedStates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_sightings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import times
+from ...module_utils._protocol.archive_status import CaRow, CertificateSummary, HeldRequestRow, InstalledRow
+from ...module_utils._protocol.revoked_certificates import CaDates
+from ...module_utils._statements.event_statement import Event
+from .._certificates import absent_cas, due_dates, due_reasons, engine_dates
+from .._certificates.key_facts import Criteria, InstalledCertificate, KeyFacts
+from .._ledger import certificates_in_use, known_cas, member_crls, standing
+from .._ledger.certificates_in_use import CertificateInUse
+from .._ledger.entries import ca_copies, observed_cas, observed_keys
+from .._ledger.entries.observed_keys import Certificate, ObservedKey
+from .._ledger.held_request import HeldRequest
+from .._ledger.observed_standing import WITHDRAWN, NotedStates
+from .._vault.contract import Vault
+from . import key_sightings
 
 #: The states of certificates, grouped as the summary lists them.
 IN_TIME = ("valid", "due")

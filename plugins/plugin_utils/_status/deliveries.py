@@ -15,25 +15,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
-    DeliveredRow,
-    DeliveredSummary,
-    HeldRequestRow,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    delivered_keys,
-    due_dates,
-    due_reasons,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.due_reasons import Check
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import (
-    Criteria,
-    InstalledCertificate,
-    KeyFacts,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+from ...module_utils._formats import times
+from ...module_utils._protocol.archive_status import DeliveredRow, DeliveredSummary, HeldRequestRow
+from ...module_utils._statements.event_statement import Event
+from .._certificates import delivered_keys, due_dates, due_reasons
+from .._certificates.due_reasons import Check
+from .._certificates.key_facts import Criteria, InstalledCertificate, KeyFacts
+from .._ledger import (
     archive_defects,
     certificate_standing,
     certificates_in_use,
@@ -42,12 +30,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     people,
     standing,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import entry_issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.exported_certificates import ExportedCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import Archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import DeliveredKey, Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._ledger.entries import entry_issuers
+from .._ledger.exported_certificates import ExportedCertificate
+from .._ledger.key_evidence import Archives
+from .._ledger.people import People
+from .._ledger.person import DeliveredKey, Person
+from .._vault.contract import Vault
 
 #: Most urgent first.
 STATES = ("banned", "revoked", "expired", "overdue", "unrecoverable", "due", "valid")

@@ -11,25 +11,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol._people_keys import WORK_DIRECTORY
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import NextStepRow, RequestRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, format_variable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import (
-    FOR_DEVICES,
-    Cause,
-    Delivery,
-    Order,
-    Person,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import deliveries
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.deliveries import Deliveries
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._formats import times
+from ...module_utils._formats.names import join_first
+from ...module_utils._protocol._people_keys import WORK_DIRECTORY
+from ...module_utils._protocol.archive_status import NextStepRow, RequestRow
+from ...module_utils._remedies import offer
+from .._approvals import stored_requests
+from .._ledger import owner_spellings, standing
+from .._ledger.commands import format_command, format_variable
+from .._ledger.people import People
+from .._ledger.person import FOR_DEVICES, Cause, Delivery, Order, Person
+from .._vault.contract import Vault
+from . import deliveries
+from .deliveries import Deliveries
 
 #: By the playbook that has delivered a certificate, how it gets a successor.
 REMEDIES = {

@@ -9,17 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import unfinished_decisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
-    ArchivedKey,
-    Recoverability,
-    Route,
-)
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import RecordedAgent
+from ...module_utils._remedies import offer
+from .._membership.roster import Roster
+from .._retention import unfinished_decisions
+from . import assessment
+from .assessment import ArchivedKey, Recoverability, Route
 
 _DEPOSIT_STATES = {
     assessment.UNUSABLE: "that today's escrow agents cannot decrypt",

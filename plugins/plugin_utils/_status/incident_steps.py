@@ -10,18 +10,18 @@ import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmUnavailable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import NextStepRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.hsm_keys import ReadSharedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unfinished_incidents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command, is_plain
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep, Task
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import AlgorithmUnavailable
+from ...module_utils._formats.names import escape_controls, join_first
+from ...module_utils._protocol.archive_status import NextStepRow
+from ...module_utils._remedies import offer
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.hsm_keys import ReadSharedKeys
+from .._ledger import standing, unfinished_incidents
+from .._ledger.commands import format_command, is_plain
+from .._ledger.key_evidence import KeyEvidence
+from .._ledger.unfinished_incidents import OpenStep, Task
+from .._vault.contract import Vault
+from .survey import Survey
 
 _MAX_NAMED_STEPS = 3
 _BY_HAND = "If no issuer of the inventory can, have the CA revoke it, and add -e keyops_revoked_by_hand=SERIAL"

@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import DifferenceRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import difference_texts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import differences, holdings, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference, Presence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import key_sightings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._protocol.archive_status import DifferenceRow
+from ...module_utils._statements.event_statement import Event
+from ...module_utils._stores import spellings
+from .._archive import difference_texts
+from .._ledger import differences, holdings, standing
+from .._ledger.differences import Difference, Presence
+from .._ledger.entries import observed_keys
+from .._vault.contract import Vault
+from . import key_sightings
+from .survey import Survey
 
 
 def find(vault: Vault, survey: Survey, events: Sequence[Event], hosts: Collection[str]) -> list[Difference]:

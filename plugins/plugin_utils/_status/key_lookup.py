@@ -11,32 +11,24 @@ import re
 import unicodedata
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    ObjectNotFound,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
-    CertificateRow,
-    HistoryRow,
-    KeyRow,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import age_identities
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import email_addresses
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_names, slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_names import Owner
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_not_after
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import volume_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import ArchivedKey, Recoverability
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.status_data import list_causes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._disks import locations
+from ...module_utils._errors import FormatError, ObjectNotFound, record_missing_library
+from ...module_utils._formats import paths, times, x509_loading
+from ...module_utils._protocol.archive_status import CertificateRow, HistoryRow, KeyRow
+from ...module_utils._statements import event_statement
+from ...module_utils._statements.event_statement import Event
+from .._archive import age_identities
+from .._certificates import email_addresses
+from .._ledger import owner_names, slot_notes
+from .._ledger.owner_names import Owner
+from .._membership.roster import Roster, read_not_after
+from .._vault import paging
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest
+from . import volume_states
+from .assessment import ArchivedKey, Recoverability
+from .status_data import list_causes
+from .survey import Survey
 
 try:
     from cryptography import x509

@@ -14,20 +14,17 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, RecoveryError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import request_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.observed_keys import (
-    ObservedKey,
-    ObservedKeys,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import activity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, RecoveryError
+from ...module_utils._formats import paths
+from ...module_utils._statements import request_statement
+from ...module_utils._statements.event_statement import Event
+from ...module_utils._statements.request_statement import RecoveryRequest
+from ...module_utils._stores import spellings
+from ...module_utils._stores.location import KeyLocation
+from .._ledger.entries.observed_keys import ObservedKey, ObservedKeys
+from .._vault import paging
+from .._vault.contract import Vault
+from . import activity
 
 _PAGE_SIZE = 200
 

@@ -11,23 +11,14 @@ import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.held_requests import DENIED, PENDING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
-    CertificateSummary,
-    NextStepRow,
-    OpenRow,
-    Status,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_command
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import UNWANTED
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
-    certificate_states,
-    explanations,
-    volume_states,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
+from ...module_utils._certification.held_requests import DENIED, PENDING
+from ...module_utils._formats import times
+from ...module_utils._protocol.archive_status import CertificateSummary, NextStepRow, OpenRow, Status
+from ...module_utils._remedies import offer
+from .._ledger.commands import format_command
+from .._ledger.held_request import UNWANTED
+from . import certificate_states, explanations, volume_states
+from .survey import Survey
 
 #: How long before an agent's certificate expires its renewal is due.
 _RENEWAL_PERIOD = datetime.timedelta(days=30)

@@ -10,9 +10,9 @@ import re
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.held_requests import DENIED, PENDING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
+from ...module_utils._certification.held_requests import DENIED, PENDING
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.archive_status import (
     AgentRow,
     CaRow,
     CertificateSummary,
@@ -33,17 +33,10 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     TallyRow,
     VolumeSummary,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import UNWANTED
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
-    certificate_states,
-    unlisted_hosts,
-    volume_states,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import (
-    explain_deposit,
-    format_key_count,
-)
+from .._approvals import mailbox
+from .._ledger.held_request import UNWANTED
+from . import certificate_states, unlisted_hosts, volume_states
+from .explanations import explain_deposit, format_key_count
 
 #: A label and its lines.
 Section = tuple[str, list[str]]

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import (
+from ...module_utils._formats import times
+from ...module_utils._protocol.archive_status import (
     AgentRow,
     CertificateSummary,
     DepositRow,
@@ -21,16 +21,17 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive
     TallyRow,
     VolumeSummary,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, lost_bans
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.differences import Difference
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unfinished_incidents import OpenStep, Task
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Agent, Roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import revision_retirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
+from ...module_utils._statements.event_statement import Event
+from .._approvals import mailbox
+from .._ledger import alarms, lost_bans
+from .._ledger.differences import Difference
+from .._ledger.unfinished_incidents import OpenStep, Task
+from .._log import event_log, known_heads
+from .._membership.roster import Agent, Roster
+from .._retention import revision_retirement
+from .._retention.revision_retirement import RevisionRetirement
+from .._vault.contract import Vault
+from . import (
     certificate_states,
     deliveries,
     delivery_steps,
@@ -41,17 +42,10 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     unlisted_hosts,
     volume_states,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.activity import Activity, read_activity
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
-    ABSENT,
-    CURRENT,
-    OUTDATED,
-    UNUSABLE,
-    Recoverability,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.deliveries import Deliveries
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, find_obsolete
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .activity import Activity, read_activity
+from .assessment import ABSENT, CURRENT, OUTDATED, UNUSABLE, Recoverability
+from .deliveries import Deliveries
+from .survey import Survey, find_obsolete
 
 FORMAT = "keyops-status/1"
 #: The maximum number of keys that are named for each cause.

@@ -12,12 +12,12 @@ from functools import cached_property
 from itertools import islice
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import keys_in_use
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+from ...module_utils._errors import VaultForbidden
+from ...module_utils._formats import canonical
+from ...module_utils._formats.record import Record
+from .._disks import keys_in_use
+from .._escrow import deposits
+from .._ledger import (
     current_revisions,
     decisions,
     destroyed_archives,
@@ -29,20 +29,13 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     stored_shares,
     write_offs,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.roster import Roster, read_roster
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import obsolete_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.obsolete_archives import ObsoleteArchive
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
-    APPROVED_FOR_DESTRUCTION,
-    DESTROYED,
-    NO_QUORUM,
-    ArchivedKey,
-    Recoverability,
-    assess,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._ledger.slot_notes import SlotNote
+from .._membership.roster import Roster, read_roster
+from .._retention import obsolete_archives
+from .._retention.obsolete_archives import ObsoleteArchive
+from .._vault.contract import Vault
+from .assessment import APPROVED_FOR_DESTRUCTION, DESTROYED, NO_QUORUM, ArchivedKey, Recoverability, assess
+from .collector import pause_garbage_collector
 
 #: The number of keys that are read at once.
 _KEYS_PER_BATCH = 500

@@ -13,16 +13,16 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls, join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import UnlistedHostRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import holdings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._discovery import describe
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import times
+from ...module_utils._formats.names import escape_controls, join_first
+from ...module_utils._protocol.archive_status import UnlistedHostRow
+from ...module_utils._usage import certificate_reading
+from .._ansible import named_hosts
+from .._ledger import holdings
+from .._vault.contract import Vault
+from .survey import Survey
 
 ADVICE = (
     "They may be in service in another job slice or inventory, or under a new name. Only for hosts that no longer "

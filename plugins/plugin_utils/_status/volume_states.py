@@ -12,14 +12,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._disks import locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import VolumeRow, VolumeSummary
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys, slot_notes, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.released_disk_keys import Release
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.slot_notes import SlotNote
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._disks import locations
+from ...module_utils._protocol.archive_status import VolumeRow, VolumeSummary
+from ...module_utils._remedies import offer
+from .._ledger import released_disk_keys, slot_notes, standing
+from .._ledger.released_disk_keys import Release
+from .._ledger.slot_notes import SlotNote
+from .._vault.contract import Vault
+from .survey import Survey
 
 PROTECTED = "protected"
 RELEASED = "released"

@@ -24,34 +24,29 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import SIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import BannedRefused, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import _people_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import ArchiveSettings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.owner_keys import KnownKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificates_in_use,
-    holders,
-    location_notes,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people as ledger_people
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import FOR_DEVICES, Cause
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._errors import BannedRefused, OptionError
+from ...module_utils._formats import canonical, times
+from ...module_utils._formats.names import join_first
+from ...module_utils._keys.identity import key_id_of_certificate
+from ...module_utils._protocol import _people_keys as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.key_archive import ArchiveSettings
+from ...module_utils._remedies import offer
+from ...module_utils._statements.codec import check_reason
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import explain_malformed_reply
+from .._certificates import due_dates
+from .._incidents.owner_keys import KnownKeys
+from .._ledger import certificates_in_use, holders, location_notes, standing
+from .._ledger import people as ledger_people
+from .._ledger.key_evidence import KeyEvidence
+from .._ledger.owner_spellings import normalize
+from .._ledger.people import People
+from .._ledger.person import FOR_DEVICES, Cause
+from .._log import event_log, known_heads
+from .._operations import archiving
+from .._people import (
     address_book,
     ca_certificates,
     deliveries,
@@ -72,11 +67,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
     unfit_keys,
     waiting_table,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.archived_keys import ArchivedKeys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.obstacles import Obstacles
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.people_run import PeopleRun, Settings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.plan_inputs import Observed, Wanted
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row, StaffList
+from .._people.archived_keys import ArchivedKeys
+from .._people.obstacles import Obstacles
+from .._people.people_run import PeopleRun, Settings
+from .._people.plan_inputs import Observed, Wanted
+from .._people.staff_list import Row, StaffList
 
 _Task = ControllerTask[protocol.Options]
 _STATION_FIELDS = {

@@ -11,21 +11,21 @@ from __future__ import annotations
 
 import secrets
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedAgent
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity, possession
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import agent_proof as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import RecordsAndShares
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, destroyed_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import agent_proofs
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._errors import AgentUnknown, OptionError
+from ...module_utils._formats import canonical
+from ...module_utils._formats.record import Record, RecordedAgent
+from ...module_utils._keys import identity, possession
+from ...module_utils._protocol import agent_proof as protocol
+from ...module_utils._protocol.agent_keys import RecordsAndShares
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import HostFailed, add_warnings
+from .._approvals import vault_contents
+from .._ledger import current_revisions, destroyed_archives
+from .._ledger.entries import agent_proofs
+from .._ledger.records import ValidRevisions, list_agents
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest
 
 #: Errors that show that one of the agent's keys is missing, damaged or replaced.
 _KEY_LOSS_ERRORS = ("KeyNotFound", "KeyUnreadable", "HalvesDiffer", "FileMissing", "FileError", "AgentUnknown")

@@ -10,20 +10,15 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    ObjectNotFound,
-    OptionError,
-    StateError,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import archive_status as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_index, event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
+from ...module_utils._errors import ObjectNotFound, OptionError, StateError, VaultForbidden
+from ...module_utils._fs import safe_files
+from ...module_utils._fs.draft_files import NewFile
+from ...module_utils._protocol import archive_status as protocol
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.controller_task import ControllerTask
+from .._archive import short_ids
+from .._log import event_index, event_log, known_heads
+from .._status import (
     activity,
     certificate_states,
     deliveries,
@@ -33,9 +28,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import (
     status_data,
     volume_states,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import Recoverability
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
+from .._status.assessment import Recoverability
+from .._status.collector import pause_garbage_collector
+from .._status.survey import Survey, read_survey
 
 _STATUS_FILE_PREFIX = f'{{"format": "{status_data.FORMAT}"'.encode()
 

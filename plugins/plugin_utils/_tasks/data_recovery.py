@@ -17,31 +17,20 @@ from __future__ import annotations
 
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataError,
-    FormatError,
-    OptionError,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import CLOSE, KeysRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
-    approving_agents,
-    disk_requests,
-    other_owners,
-    stored_requests,
-    vault_contents,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_recovery
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import DataError, FormatError, OptionError, StateError
+from ...module_utils._formats import canonical, paths
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._protocol import data_recovery as protocol
+from ...module_utils._protocol.approvals import CLOSE, KeysRequest
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._remedies import offer
+from ...module_utils._statements import event_statement
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import add_warnings
+from .._approvals import approving_agents, disk_requests, other_owners, stored_requests, vault_contents
+from .._log import event_log, known_heads
+from .._vault.contract import Vault
+from . import key_recovery
 
 #: The number of events that are read at once doubles from the first to the second of these values.
 _FIRST_BATCH_SIZE = 64

@@ -6,20 +6,18 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import deposit_receipt as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import DepositReceipt
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import CURRENT, assess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_verification import (
-    parse_signer_certificate,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import paths
+from ...module_utils._fs import safe_files
+from ...module_utils._protocol import deposit_receipt as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._statements.deposit_statement import DepositReceipt
+from .._ansible.controller_task import ControllerTask
+from .._escrow import deposits
+from .._status.assessment import CURRENT, assess
+from .._status.survey import Survey, read_survey
+from .._vault import numbered
+from .deposit_verification import parse_signer_certificate
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

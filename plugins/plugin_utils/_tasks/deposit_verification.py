@@ -12,27 +12,19 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DigestMismatch,
-    FormatError,
-    ObjectNotFound,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import deposit_verification as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import (
-    DepositReceipt,
-    Manifest,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, records
+from ...module_utils._errors import DigestMismatch, FormatError, ObjectNotFound, OptionError
+from ...module_utils._formats import paths, times
+from ...module_utils._formats.record import Record
+from ...module_utils._fs import safe_files
+from ...module_utils._key_access.key_files import read_private_key
+from ...module_utils._protocol import deposit_verification as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._remedies import offer
+from ...module_utils._sealing.agent_certificate import read_certificate
+from ...module_utils._statements.deposit_statement import DepositReceipt, Manifest
+from .._ansible.controller_task import ControllerTask
+from .._escrow import deposits
+from .._ledger import current_revisions, records
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

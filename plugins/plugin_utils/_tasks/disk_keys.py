@@ -6,11 +6,11 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import ArchiveSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.disk_enrolment import DiskEnrolment, enrol
+from ...module_utils._protocol import disk_keys as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.key_archive import ArchiveSettings
+from .._ansible.controller_task import ControllerTask
+from .._operations.disk_enrolment import DiskEnrolment, enrol
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

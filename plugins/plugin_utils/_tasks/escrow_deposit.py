@@ -20,50 +20,30 @@ import os
 import stat
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    FormatError,
-    OptionError,
-    VaultError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import (
-    extended_attributes,
-    safe_directories,
-    selinux_labels,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import read_private_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import escrow_deposit as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.deposit_statement import Manifest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._escrow import deposits
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    current_revisions,
-    records,
-    retired_revisions,
-    signing_register,
-    slot_notes,
-    stored_shares,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.assessment import (
-    APPROVED_FOR_DESTRUCTION,
-    DESTROYED,
-    ArchivedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_name
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks.deposit_receipt import list_keys_not_current
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._errors import FileError, FormatError, OptionError, VaultError
+from ...module_utils._formats import paths, times
+from ...module_utils._formats.names import join_first
+from ...module_utils._formats.record import Record
+from ...module_utils._fs import extended_attributes, safe_directories, selinux_labels
+from ...module_utils._key_access.key_files import read_private_key
+from ...module_utils._membership import successions
+from ...module_utils._protocol import escrow_deposit as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._remedies import offer
+from ...module_utils._statements.codec import Head
+from ...module_utils._statements.deposit_statement import Manifest
+from .._ansible.controller_task import ControllerTask
+from .._escrow import deposits
+from .._ledger import current_revisions, records, retired_revisions, signing_register, slot_notes, stored_shares
+from .._log import event_log, known_heads
+from .._status.assessment import APPROVED_FOR_DESTRUCTION, DESTROYED, ArchivedKey
+from .._status.explanations import format_key_name
+from .._status.survey import Survey, read_survey
+from .._vault import numbered
+from .._vault.contract import Vault
+from .._vault.open import open_vault
+from .._vault.suggestion import suggest
+from .deposit_receipt import list_keys_not_current
 
 #: The number of keys that are copied at once.
 _KEYS_PER_BATCH = 100

@@ -15,21 +15,16 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    OptionError,
-    StateError,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, periods, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_audit as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.archive_status import Status
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
+from ...module_utils._errors import FormatError, OptionError, StateError, VaultForbidden
+from ...module_utils._formats import paths, periods, times
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._protocol import fleet_audit as protocol
+from ...module_utils._protocol.archive_status import Status
+from ...module_utils._protocol.common import LogHead, TaskResult
+from ...module_utils._sealing.agent_certificate import read_certificates
+from ...module_utils._statements.codec import Head
+from .._ansible.controller_task import ControllerTask
+from .._audit import (
     accepted_findings,
     all_findings,
     audit_outcome,
@@ -48,28 +43,21 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import (
     unresolved_findings,
     vault_facts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.finding_kinds import (
-    LOG_WENT_BACK,
-    PLACE_NOT_AUDITED,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_facts import (
-    AuditTime,
-    Finding,
-    ObservedVault,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.proof_of_signing import Evidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.vault_facts import ACTION
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, holdings, location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import status_data, unlisted_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
+from .._audit.finding_kinds import LOG_WENT_BACK, PLACE_NOT_AUDITED
+from .._audit.fleet_facts import AuditTime, Finding, ObservedVault
+from .._audit.proof_of_signing import Evidence
+from .._audit.vault_facts import ACTION
+from .._host_survey.survey import HostSurvey
+from .._items import declarations
+from .._items.declarations import Declaration
+from .._ledger import alarms, holdings, location_notes
+from .._ledger.entries import freezes
+from .._log import event_log, known_heads
+from .._policy import policy_loading
+from .._report import audit_files
+from .._status import status_data, unlisted_hosts
+from .._status.collector import pause_garbage_collector
+from .._status.survey import read_survey
 
 #: The most findings in the module's result if all are stored in a file. Ansible takes minutes to pass on many.
 _MAX_RETURNED_FINDINGS = 100

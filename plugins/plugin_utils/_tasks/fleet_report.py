@@ -8,17 +8,17 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import fleet_report as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report import audit_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_cbom import build_cbom
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_junit import stream_junit
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_metrics import render_metrics
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.audit_sarif import build_sarif
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.report_page import render_page
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.collector import pause_garbage_collector
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol import fleet_report as protocol
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.controller_task import ControllerTask
+from .._report import audit_files
+from .._report.audit_cbom import build_cbom
+from .._report.audit_junit import stream_junit
+from .._report.audit_metrics import render_metrics
+from .._report.audit_sarif import build_sarif
+from .._report.report_page import render_page
+from .._status.collector import pause_garbage_collector
 
 _METRICS_MODE = 0o644
 

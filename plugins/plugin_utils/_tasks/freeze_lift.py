@@ -8,30 +8,23 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    ObjectNotFound,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import freeze_lift as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import lift_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll, count_votes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import describe_problems
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    current_revisions,
-    freeze_standing,
-    records,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import require_agent
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
+from ...module_utils._errors import ObjectNotFound, VaultForbidden
+from ...module_utils._formats import canonical, paths, record
+from ...module_utils._formats import freeze as freeze_format
+from ...module_utils._formats.record import Record, check_id
+from ...module_utils._protocol import freeze_lift as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._statements import lift_statement
+from ...module_utils._statements.quorum import Poll, count_votes
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import add_warnings
+from .._approvals.vault_contents import describe_problems
+from .._ledger import current_revisions, freeze_standing, records
+from .._ledger.entries import freezes
+from .._log import event_log
+from .._membership.recorded_members import require_agent
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest_stored
 
 #: The signed approvals to unfreeze a key, by agent ID.
 _UnfreezeApprovals = Mapping[str, Sequence[bytes]]

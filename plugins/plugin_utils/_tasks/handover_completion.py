@@ -15,39 +15,31 @@ from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, PolicyRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import build_new_group
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import handover_completion as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, records, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import (
-    group_policy,
-    handovers,
-    missing_steps,
-    new_revisions,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.agent_change import (
-    build_agent_change,
-    read_takeover,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_change import Resharing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_policy import FindPolicy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.new_revisions import MembershipChange
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import RecordedMembers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._errors import OptionError, PolicyRefused
+from ...module_utils._formats.record import Record, RecordedGroup
+from ...module_utils._membership import successions
+from ...module_utils._membership.successions import build_new_group
+from ...module_utils._protocol import handover_completion as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._sealing.groups import parse_groups
+from ...module_utils._sealing.post_quantum_layer import KemRecipient
+from ...module_utils._sealing.sealed_keys import RecoveryGroup
+from ...module_utils._statements.successors import NewGroup
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import add_warnings
+from .._archive import key_summary
+from .._ledger import current_revisions, records, stored_shares
+from .._ledger.records import ValidRevisions
+from .._membership import group_policy, handovers, missing_steps, new_revisions
+from .._membership.agent_change import build_agent_change, read_takeover
+from .._membership.group_change import Resharing
+from .._membership.group_policy import FindPolicy
+from .._membership.new_revisions import MembershipChange
+from .._membership.recorded_members import RecordedMembers
+from .._status import assessment, explanations
+from .._status.survey import Survey, read_survey
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest
 
 
 def run(task: ControllerTask[protocol.Options], find_policy: FindPolicy | None = None) -> TaskResult:

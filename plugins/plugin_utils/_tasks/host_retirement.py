@@ -23,19 +23,19 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, HostError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import host_retirement as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import hsm_keys, named_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
+from ...module_utils._errors import FormatError, HostError, OptionError
+from ...module_utils._keys import pem
+from ...module_utils._protocol import host_retirement as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._remedies import offer
+from ...module_utils._statements.codec import check_reason
+from ...module_utils._stores.location import KeyLocation
+from .._ansible import hsm_keys, named_hosts
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import explain_malformed_reply
+from .._host_survey import reading
+from .._host_survey.survey import HostSurvey
+from .._incidents import (
     compromise_report,
     ending_keys,
     foreign_keys,
@@ -47,28 +47,17 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     shared_hsm_keys,
     unseen_hosts,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    certificate_standing,
-    holders,
-    holdings,
-    key_movements,
-    proven_keys,
-    standing,
-    unwanted_requests,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    host_states,
-    key_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.unexpired_certificates import Certificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import token_removal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
+from .._items.declarations import Declaration
+from .._ledger import certificate_standing, holders, holdings, key_movements, proven_keys, standing, unwanted_requests
+from .._ledger.certificate_chains import Leaf
+from .._ledger.entries import host_states, key_notes
+from .._ledger.key_evidence import KeyEvidence
+from .._ledger.unexpired_certificates import Certificate
+from .._log import event_log, known_heads
+from .._removal import token_removal
+from .._status.survey import Survey, read_survey
+from .._vault.contract import Vault
+from .._vault.predicted import PredictedVault
 
 #: The recorded state of each host of the run: those of this task, and ``other_hosts``.
 _States = Mapping[str, standing.HostState]

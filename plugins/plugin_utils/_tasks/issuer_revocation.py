@@ -8,21 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import issuer_revocation as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_certificates import (
-    build_row,
-    read_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import IssuerContext
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations
+from ...module_utils._errors import OptionError
+from ...module_utils._protocol import issuer_revocation as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.issuer_types import RevocationRow
+from ...module_utils._tasks.revoked_certificates import build_row, read_certificates
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import add_warnings
+from .._certificates import revocation_outcomes
+from .._certificates.issuer_kinds import registry
+from .._certificates.issuer_kinds.issuer import IssuerContext
+from .._ledger import ca_notes
+from .._ledger.entries import reported_revocations
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import isolation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.archiving import Archiving, archive
+from ...module_utils._protocol import key_archive as protocol
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.controller_task import ControllerTask
+from .._ansible.managed_host import Placement
+from .._archive.archive_results import Archived
+from .._archive.sealer import Sealer
+from .._operations import isolation
+from .._operations.archiving import Archiving, archive
 
 
 def run(task: ControllerTask[protocol.Options], signing_files: Sequence[str] = ()) -> TaskResult:

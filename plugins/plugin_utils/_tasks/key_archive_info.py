@@ -9,19 +9,19 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, RecordedGroup, check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates, revisions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import stored_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import freeze_standing, records, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RecordProblem, RevisionOrProblem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import OptionError, VaultForbidden
+from ...module_utils._formats import paths
+from ...module_utils._formats.record import Record, RecordedGroup, check_id
+from ...module_utils._protocol import key_archive_info as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._recovery import archived_certificates, revisions
+from ...module_utils._statements.request_statement import RecoveryRequest
+from .._ansible.controller_task import ControllerTask
+from .._approvals import stored_requests
+from .._archive import key_history, short_ids
+from .._ledger import freeze_standing, records, signing_register
+from .._ledger.records import RecordProblem, RevisionOrProblem
+from .._vault.contract import Vault
 
 #: The number of keys that are looked up at once.
 _KEYS = 500

@@ -23,24 +23,20 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    FormatError,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_compromise as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, lost_records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey.survey import HostSurvey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import (
+from ...module_utils._errors import AlgorithmUnavailable, FormatError, OptionError
+from ...module_utils._fs import safe_files
+from ...module_utils._keys import certificate_parts
+from ...module_utils._protocol import key_compromise as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._remedies import offer
+from ...module_utils._statements.codec import check_reason
+from ...module_utils._usage import certificate_reading
+from .._ansible.controller_task import ControllerTask
+from .._archive import short_ids
+from .._certificates import absent_cas, lost_records
+from .._host_survey import reading
+from .._host_survey.survey import HostSurvey
+from .._incidents import (
     compromise_report,
     compromise_steps,
     host_keys,
@@ -49,9 +45,9 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
     stolen_copies,
     stolen_disk_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.departure import Departure, resolve_owner
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents.stolen_copies import FleetCopies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+from .._incidents.departure import Departure, resolve_owner
+from .._incidents.stolen_copies import FleetCopies
+from .._ledger import (
     ca_notes,
     holders,
     holdings,
@@ -62,18 +58,14 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     standing,
     unwanted_requests,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    bans,
-    host_states,
-    key_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.key_notes import KnownCertificate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners.declared_owners import OwnedItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, explanations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import Survey, read_survey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
+from .._ledger.entries import bans, host_states, key_notes
+from .._ledger.entries.key_notes import KnownCertificate
+from .._ledger.key_evidence import KeyEvidence
+from .._log import event_log, known_heads
+from .._owners.declared_owners import OwnedItem
+from .._status import assessment, explanations
+from .._status.survey import Survey, read_survey
+from .._vault.predicted import PredictedVault
 
 
 def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ()) -> TaskResult:

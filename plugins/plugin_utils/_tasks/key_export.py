@@ -22,8 +22,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ...module_utils._certification import certificate_files
+from ...module_utils._errors import (
     FormatError,
     FrozenRefused,
     KeyopsError,
@@ -32,26 +32,21 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     UsageConflictRefused,
     VaultForbidden,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_failures import ExportFailures
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import USAGES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_export as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.eligibility import check_against_vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths, stray_secrets
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostFailed,
-    HostReply,
-    add_warnings,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+from ...module_utils._export.export_failures import ExportFailures
+from ...module_utils._formats import canonical, paths, times
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._keys import pem
+from ...module_utils._options import USAGES
+from ...module_utils._protocol import key_export as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._remedies import offer
+from ...module_utils._usage import usages
+from ...module_utils._usage.eligibility import check_against_vault
+from .._ansible import controller_paths, stray_secrets
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import HostFailed, HostReply, add_warnings, explain_malformed_reply
+from .._ansible.outcomes import Failure
+from .._ledger import (
     certificates_in_use,
     delivered_certificates,
     freeze_standing,
@@ -61,16 +56,11 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     standing,
     stored_shares,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import (
-    declared_owners,
-    export_owners,
-    exported_addresses,
-    failed_exports,
-)
+from .._owners import declared_owners, export_owners, exported_addresses, failed_exports
 
 if TYPE_CHECKING:  # both are imported lazily below
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Rule
+    from ...module_utils._sealing.post_quantum_layer import KemRecipient
+    from .._policy.policy_rules import Rule
 
 DELIVERY_FORMAT = "keyops-delivery/1"
 POST_QUANTUM_DELIVERY_FORMAT = "keyops-delivery/2"
@@ -204,7 +194,7 @@ def _read_export_rules(task: ControllerTask[protocol.Options]) -> dict[str, Rule
     if task.policy is None:
         return {}
     # Imported lazily, which saves a play without a policy about 50 ms per run.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
+    from .._policy import policy_loading
 
     policy = policy_loading.load_policy(task.policy)
     rules = {}
@@ -495,7 +485,7 @@ def _build_password_object(
     }
     if export["dest"] in kem_recipients:
         # Imported lazily, because it costs about 30 ms and few owners have a post-quantum key.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import post_quantum_layer
+        from ...module_utils._sealing import post_quantum_layer
 
         message = post_quantum_layer.add_layer(
             canonical.decode_base64(export["message"]), kem_recipients[export["dest"]]

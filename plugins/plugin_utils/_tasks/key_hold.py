@@ -8,27 +8,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DestroyedRefused,
-    ObjectNotFound,
-    OptionError,
-    QuorumNotReached,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_hold as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.decision_statement import Target
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.quorum import Poll
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    current_revisions,
-    decisions,
-    destroyed_archives,
-    owner_names,
-)
+from ...module_utils._errors import DestroyedRefused, ObjectNotFound, OptionError, QuorumNotReached
+from ...module_utils._formats.names import join_first
+from ...module_utils._formats.record import Record, check_id
+from ...module_utils._protocol import key_hold as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._remedies import offer
+from ...module_utils._statements.decision_statement import Target
+from ...module_utils._statements.quorum import Poll
+from .._ansible.controller_task import ControllerTask
+from .._archive import key_history, key_summary
+from .._ledger import current_revisions, decisions, destroyed_archives, owner_names
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -16,24 +16,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import keys_to_archive
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ImportIncomplete, RecoveryGroupError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_archive as archive_protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_import as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_connection import HostConnection
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostFailed,
-    HostReply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import import_report
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.import_report import ReportRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.sealer import Sealer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving
+from ...module_utils._archiving import keys_to_archive
+from ...module_utils._errors import ImportIncomplete, RecoveryGroupError
+from ...module_utils._protocol import key_archive as archive_protocol
+from ...module_utils._protocol import key_import as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._sealing.post_quantum_layer import KemRecipient
+from ...module_utils._sealing.sealed_keys import RecoveryGroup
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_connection import HostConnection
+from .._ansible.host_reply import HostFailed, HostReply
+from .._ansible.managed_host import Placement
+from .._archive import import_report
+from .._archive.import_report import ReportRow
+from .._archive.sealer import Sealer
+from .._operations import archiving
 
 #: The number of files in one batch.
 BATCH = archiving.CHUNK

@@ -19,29 +19,21 @@ from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError, QuorumNotReached
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import data_recovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_recovery as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import (
-    LAYER_KEY,
-    LayerKeyRequest,
-    RelayedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, Presealing, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import COLLECT_REPLIES, offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age import item_options as age_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostFailed,
-    HostReply,
-    add_warnings,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
+from ...module_utils._certification import certificate_files
+from ...module_utils._errors import KeyopsError, OptionError, QuorumNotReached
+from ...module_utils._formats import canonical
+from ...module_utils._protocol import data_recovery
+from ...module_utils._protocol import key_recovery as protocol
+from ...module_utils._protocol.approvals import LAYER_KEY, LayerKeyRequest, RelayedKey
+from ...module_utils._protocol.common import LogHead, Presealing, TaskResult
+from ...module_utils._protocol.key_storage import UNKNOWN_FILE, KeyFileFacts
+from ...module_utils._remedies import COLLECT_REPLIES, offer
+from ...module_utils._stores.age import item_options as age_options
+from ...module_utils._stores.location import KeyLocation
+from .._ansible import controller_paths
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import HostFailed, HostReply, add_warnings
+from .._approvals import (
     approving_agents,
     disk_requests,
     layered_approvals,
@@ -50,20 +42,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import
     stored_requests,
     vault_contents,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import VaultContents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import (
-    age_identities,
-    presealing,
-    recovered_locations,
-    short_ids,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import records, released_disk_keys, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import request_letters
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads, policy_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
+from .._approvals.vault_contents import VaultContents
+from .._archive import age_identities, presealing, recovered_locations, short_ids
+from .._certificates import observed_certificates
+from .._ledger import records, released_disk_keys, standing
+from .._ledger.entries import observed_keys
+from .._letters import request_letters
+from .._letters.request_letters import RequestLetters
+from .._log import event_log, known_heads, policy_notes
+from .._vault.predicted import PredictedVault
 
 #: The options of either module that recovers keys.
 _OptionsT = TypeVar("_OptionsT", protocol.Options, data_recovery.Options)
@@ -251,7 +238,7 @@ def _compare_with_policy(
     if policy is None:
         return [], {}
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import key_storage, recovery_policy
+    from .._policy import key_storage, recovery_policy
 
     refused = {row.get("key_id") for row in reply.results if row.get("refusal")}
     files = reply.relay.get("files", {})

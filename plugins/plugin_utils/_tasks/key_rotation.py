@@ -6,10 +6,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import switching
+from ...module_utils._protocol import key_rotation as protocol
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.controller_task import ControllerTask
+from .._rotation import switching
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -15,31 +15,23 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import (
-    INSPECT,
-    InspectionReply,
-    InspectionRow,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys, short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import due_dates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.key_facts import Criteria
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_keys, location_notes, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
-    kept_predecessors,
-    planned_keys,
-    rotation_rows,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import InspectedKey, PlannedKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault, explain_missing
+from ...module_utils._formats import age_locations, times
+from ...module_utils._protocol import key_rotation_info as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.key_rotation import INSPECT, InspectionReply, InspectionRow
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import HostReply
+from .._archive import lost_keys, short_ids
+from .._certificates import due_dates
+from .._certificates.key_facts import Criteria
+from .._ledger import known_keys, location_notes, standing
+from .._rotation import kept_predecessors, planned_keys, rotation_rows
+from .._rotation.planned_keys import InspectedKey, PlannedKey
+from .._vault.open import EmptyVault, explain_missing
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_rules import Policy
+    from .._policy.policy_rules import Policy
 
 
 _Task = ControllerTask[protocol.CriteriaOptions]
@@ -169,6 +161,6 @@ def _read_policy(task: _Task) -> Policy | None:
     if task.policy is None:
         return None
     # Not at the top: loading the policy code costs about 50 ms per run.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_loading
+    from .._policy import policy_loading
 
     return policy_loading.load_policy(task.policy)

@@ -18,34 +18,23 @@ import copy
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostFailed,
-    add_warnings,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import observed_certificates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import host_claims
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import observed_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
-    service_outcomes,
-    service_states,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_outcomes import (
-    Notification,
-    Verdict,
-    add_error,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.service_states import State
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ...module_utils._errors import FormatError
+from ...module_utils._protocol import key_services as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._remedies import offer
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import HostFailed, add_warnings, explain_malformed_reply
+from .._ansible.outcomes import Failure, Outcome
+from .._certificates import observed_certificates
+from .._ledger import host_claims
+from .._ledger.entries import observed_keys
+from .._provisioning import service_outcomes, service_states
+from .._provisioning.service_outcomes import Notification, Verdict, add_error
+from .._provisioning.service_states import State
+from .._vault.open import EmptyVault
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import delivered_crls, members
+    from .._trust import delivered_crls, members
 
 _Task = ControllerTask[protocol.Options]
 
@@ -79,7 +68,7 @@ def run(task: _Task) -> TaskResult:
 def run_as_member(membership: members.Membership, step: members.TrustStep, task: _Task) -> TaskResult:
     """Take one step in the update of ``ca_file`` and ``crl_file``, if the host has any and is in service."""
     # Not at the top: most hosts have neither file.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import members
+    from .._trust import members
 
     host = task.describe_host()
     if not members.is_member(host, task.params["keys"]):
@@ -90,7 +79,7 @@ def run_as_member(membership: members.Membership, step: members.TrustStep, task:
 def run_as_station(station: delivered_crls.Station, task: _Task) -> TaskResult:
     """Plan the renewal of the CRLs that a host's delivered certificates need. The host is not contacted."""
     # Not at the top: most hosts deliver nothing.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import delivered_crls
+    from .._trust import delivered_crls
 
     return delivered_crls.plan(station, task.describe_host(), task.transport == "local")
 

@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from dataclasses import asdict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import EventLogError, FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lifecycle_log_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import LogHead, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import read_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.event_check import Problem
+from ...module_utils._errors import EventLogError, FormatError, OptionError
+from ...module_utils._formats.canonical import check_digest
+from ...module_utils._protocol import lifecycle_log_info as protocol
+from ...module_utils._protocol.common import LogHead, TaskResult
+from ...module_utils._sealing.agent_certificate import read_certificates
+from ...module_utils._statements.codec import Head
+from ...module_utils._statements.event_statement import Event
+from .._ansible.controller_task import ControllerTask
+from .._log import event_log
+from .._log.event_check import Problem
 
 _MAX_PROBLEMS_IN_MESSAGE = 5
 

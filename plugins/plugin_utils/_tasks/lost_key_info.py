@@ -19,25 +19,25 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNotFound, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import lost_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostReply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import disk_requests, lost_key_requests
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import derived_items, requested_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._discovery import describe
+from ...module_utils._errors import ObjectNotFound, OptionError
+from ...module_utils._formats import age_locations
+from ...module_utils._formats.names import join_first
+from ...module_utils._protocol import lost_key_info as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._recovery import archived_certificates
+from ...module_utils._remedies import offer
+from ...module_utils._stores import spellings
+from ...module_utils._stores.location import KeyLocation
+from ...module_utils._usage import certificate_reading
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import HostReply
+from .._approvals import disk_requests, lost_key_requests
+from .._archive import key_history, lost_keys
+from .._declaration import derived_items, requested_keys
+from .._ledger import location_notes, records
+from .._vault.contract import Vault
+from .._vault.suggestion import suggest
 
 _Reply = HostReply[protocol.InspectReply, protocol.InspectRow]
 

@@ -6,14 +6,14 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost, Placement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import presealing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.generation import Generation, generate
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal import delivery_evidence, retirement_evidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._removal.derived_removals import DerivedRemoval
+from ...module_utils._protocol import private_key as protocol
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.controller_task import ControllerTask
+from .._ansible.managed_host import ManagedHost, Placement
+from .._archive import presealing
+from .._operations.generation import Generation, generate
+from .._removal import delivery_evidence, retirement_evidence
+from .._removal.derived_removals import DerivedRemoval
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

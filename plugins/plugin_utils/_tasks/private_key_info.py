@@ -15,14 +15,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import private_key_info as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import spool
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import volume_reports
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._host_survey import search_scope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people, slot_notes
+from ...module_utils._protocol import private_key_info as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.disk_keys import DiskItem
+from .._ansible import spool
+from .._ansible.controller_task import ControllerTask
+from .._disks import volume_reports
+from .._host_survey import search_scope
+from .._ledger import people, slot_notes
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _DEFAULT_MAX_ROWS = 5000

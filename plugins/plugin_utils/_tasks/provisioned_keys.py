@@ -18,52 +18,34 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    OptionError,
-    PolicyRefused,
-    VaultForbidden,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import KEYS_OPTION_BY_MODULE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import (
-    TaskResult,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import (
-    Options,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.declared_cas import DeclaredCas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostFailed,
-    add_warnings,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import Placement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import ErrorClasses, Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, due_dates, new_ca_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import disk_results
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import managed_keys, owner_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, disk_enrolment
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations.isolation import HOST_WIDE
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners, former_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import (
-    ca_order,
-    first_pass,
-    pass_results,
-    split_addresses,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.first_pass import Provisioned, Provisioning
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_observations import PassObservations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.pass_results import PassOutcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_connection import (
-    ProvisioningConnection,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning.provisioning_pass import PassSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import due_warnings
+from ...module_utils._errors import OptionError, PolicyRefused, VaultForbidden
+from ...module_utils._formats import times
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._options import KEYS_OPTION_BY_MODULE
+from ...module_utils._protocol import disk_keys
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.provisioned_keys import Options
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.controller_task import ControllerTask
+from .._ansible.declared_cas import DeclaredCas
+from .._ansible.host_reply import HostFailed, add_warnings
+from .._ansible.managed_host import Placement
+from .._ansible.outcomes import ErrorClasses, Outcome
+from .._certificates import absent_cas, due_dates, new_ca_keys
+from .._disks import disk_results
+from .._items.declarations import Declaration
+from .._ledger import location_notes
+from .._ledger.entries import managed_keys, owner_notes
+from .._operations import archiving, disk_enrolment
+from .._operations.isolation import HOST_WIDE
+from .._owners import declared_owners, former_owners
+from .._provisioning import ca_order, first_pass, pass_results, split_addresses
+from .._provisioning.first_pass import Provisioned, Provisioning
+from .._provisioning.pass_observations import PassObservations
+from .._provisioning.pass_results import PassOutcome
+from .._provisioning.provisioning_connection import ProvisioningConnection
+from .._provisioning.provisioning_pass import PassSettings
+from .._rotation import due_warnings
 
 _Task = ControllerTask[Options]
 #: In the first step these are mistakes in the inventory, which stop the task before anything has changed.

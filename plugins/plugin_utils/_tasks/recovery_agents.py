@@ -21,69 +21,40 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    MissingLibrary,
-    ObjectNotFound,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, spoken_code
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import compute_freeze_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record, check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
-    handover_completion as completion_protocol,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_destruction as destruction_protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_agents as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_protection as protection_protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import GroupOption, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import check_reason
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import (
-    DECLINED,
-    DONE,
-    STEPS,
-    Letter,
-    Step,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    alarms,
-    decisions,
-    records,
-    retirement_waits,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import (
-    replies,
-    retirement,
-    revision_retiring,
-    writing_off,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.agenda import read_agenda
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.change_plan import DesiredGroup
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.outbox import (
-    Outbox,
-    choose_directory,
-    create_directories,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.replies import Reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.retirement import ShareRetirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import absence_recording, handover_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.group_policy import FindPolicy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention.revision_retirement import RevisionRetirement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import (
-    handover_completion,
-    key_destruction,
-    share_protection,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest_stored
+from ...module_utils._errors import MissingLibrary, ObjectNotFound
+from ...module_utils._formats import paths, spoken_code
+from ...module_utils._formats.freeze import compute_freeze_id
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._formats.record import Record, check_id
+from ...module_utils._fs import safe_files
+from ...module_utils._protocol import handover_completion as completion_protocol
+from ...module_utils._protocol import key_destruction as destruction_protocol
+from ...module_utils._protocol import recovery_agents as protocol
+from ...module_utils._protocol import share_protection as protection_protocol
+from ...module_utils._protocol.common import GroupOption, TaskResult
+from ...module_utils._remedies import offer
+from ...module_utils._sealing.groups import parse_groups
+from ...module_utils._statements.codec import check_reason
+from ...module_utils._statements.letter_statement import DECLINED, DONE, STEPS, Letter, Step
+from .._ansible.controller_task import ControllerTask
+from .._approvals import mailbox
+from .._ledger import alarms, decisions, records, retirement_waits
+from .._ledger.entries import freezes
+from .._letters import replies, retirement, revision_retiring, writing_off
+from .._letters.agenda import read_agenda
+from .._letters.change_plan import DesiredGroup
+from .._letters.outbox import Outbox, choose_directory, create_directories
+from .._letters.replies import Reply
+from .._letters.retirement import ShareRetirement
+from .._log import event_log, known_heads
+from .._membership import absence_recording, handover_states
+from .._membership.group_policy import FindPolicy
+from .._retention.revision_retirement import RevisionRetirement
+from .._status.explanations import format_key_count
+from .._vault.contract import Vault
+from .._vault.predicted import PredictedVault
+from .._vault.suggestion import suggest_stored
+from . import handover_completion, key_destruction, share_protection
 
 _OptionsT = TypeVar("_OptionsT")
 

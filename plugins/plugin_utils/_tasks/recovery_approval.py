@@ -9,26 +9,18 @@ The agent does not rely on any check here. The host side verifies everything, be
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_approval as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostFailed,
-    HostReply,
-    add_warnings,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
-    disk_requests,
-    stored_requests,
-    vault_contents,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import create_approval
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.suggestion import suggest
+from ...module_utils._errors import AgentUnknown
+from ...module_utils._formats import canonical
+from ...module_utils._formats.record import check_id
+from ...module_utils._protocol import recovery_approval as protocol
+from ...module_utils._protocol.common import TaskResult
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import HostFailed, HostReply, add_warnings
+from .._approvals import disk_requests, stored_requests, vault_contents
+from .._approvals.vault_contents import create_approval
+from .._ledger import alarms, records
+from .._log import event_log
+from .._vault.suggestion import suggest
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

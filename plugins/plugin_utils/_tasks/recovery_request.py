@@ -17,35 +17,22 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FrozenRefused,
-    ObjectNotFound,
-    OptionError,
-    RecordMismatch,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.owners import suggest_similar_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import recovery_request as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import (
-    disk_requests,
-    layered_approvals,
-    request_files,
-    stored_requests,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals.vault_contents import (
-    describe_problems,
-    explain_freeze,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_history, short_ids
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.key_history import KeyHistory, collect_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
+from ...module_utils._errors import FrozenRefused, ObjectNotFound, OptionError, RecordMismatch
+from ...module_utils._formats import canonical, dsse, paths
+from ...module_utils._formats.owners import suggest_similar_name
+from ...module_utils._protocol import recovery_request as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.key_storage import UNKNOWN_FILE
+from ...module_utils._remedies import offer
+from ...module_utils._statements.request_statement import RecoveryRequest
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import add_warnings
+from .._approvals import disk_requests, layered_approvals, request_files, stored_requests
+from .._approvals.vault_contents import describe_problems, explain_freeze
+from .._archive import key_history, short_ids
+from .._archive.key_history import KeyHistory, collect_owners
+from .._ledger import (
     alarms,
     decisions,
     destroyed_archives,
@@ -55,12 +42,12 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     standing,
     write_offs,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.commands import format_owner_option
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import RevisionsByKey
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import outbox
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters.request_letters import RequestLetters
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads, policy_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .._ledger.commands import format_owner_option
+from .._ledger.records import RevisionsByKey
+from .._letters import outbox
+from .._letters.request_letters import RequestLetters
+from .._log import known_heads, policy_notes
+from .._vault.contract import Vault
 
 #: How many keys without a valid record are listed in warnings when all of an owner's keys are requested.
 _MAX_LISTED_UNKNOWN_KEYS = 20
@@ -198,7 +185,7 @@ def _compare_with_policy(
     if policy is None:
         return [], {}
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import recovery_policy
+    from .._policy import recovery_policy
 
     disk_keys = disk_requests.find_disk_keys(revisions)
     destinations = []

@@ -12,36 +12,22 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileMissing,
-    FormatError,
-    HostError,
-    KeyopsError,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import revoked_certificates as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks.revoked_certificates import (
-    build_row,
-    read_certificates,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths, validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory, InventoryCa
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed, add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    absent_cas,
-    ca_lineages,
-    present_cas,
-    revocation_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import ca_notes, known_cas, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import reported_revocations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import ca_reports, delivered_crls
+from ...module_utils import _options
+from ...module_utils._errors import FileMissing, FormatError, HostError, KeyopsError, OptionError
+from ...module_utils._formats import canonical
+from ...module_utils._protocol import revoked_certificates as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._tasks.revoked_certificates import build_row, read_certificates
+from .._ansible import controller_paths, validation
+from .._ansible.ca_inventory import CaInventory, InventoryCa
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import HostFailed, add_warnings
+from .._ansible.play_access import PlayAccess
+from .._certificates import absent_cas, ca_lineages, present_cas, revocation_notes
+from .._ledger import ca_notes, known_cas, standing
+from .._ledger.entries import reported_revocations
+from .._ledger.entries.ca_copies import CaCopy
+from .._trust import ca_reports, delivered_crls
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -26,32 +26,29 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyLost, KeyopsError, PolicyRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import check_id
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import disk_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.disk_keys import DiskItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.rotated_keys import Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostFailed,
-    add_warnings,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import lost_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks, undeclared_disks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks.disk_plans import Rotation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, slot_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import owner_notes, token_users
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import disk_enrolment, hsm_sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._owners import declared_owners
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import service_reloads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import (
+from ...module_utils._errors import KeyLost, KeyopsError, PolicyRefused
+from ...module_utils._formats.record import check_id
+from ...module_utils._protocol import disk_keys
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.disk_keys import DiskItem
+from ...module_utils._protocol.rotated_keys import Options
+from ...module_utils._stores.location import KeyLocation
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import HostFailed, add_warnings
+from .._ansible.managed_host import ManagedHost
+from .._ansible.outcomes import Outcome
+from .._archive import lost_keys
+from .._declaration import required_archives
+from .._disks import declared_disks, undeclared_disks
+from .._disks.disk_plans import Rotation
+from .._items import declarations
+from .._items.declarations import Declaration
+from .._ledger import location_notes, slot_notes
+from .._ledger.entries import owner_notes, token_users
+from .._operations import disk_enrolment, hsm_sharers
+from .._owners import declared_owners
+from .._provisioning import service_reloads
+from .._rotation import (
     absent_tokens,
     ca_passes,
     kept_predecessors,
@@ -69,23 +66,15 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation import 
     unexpected_keys,
     unknown_keys,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.key_plans import NextStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.planned_keys import (
-    PlannedKey,
-    depends_on_sharing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_connection import (
-    Overtaken,
-    RotationConnection,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_inspections import Inspections
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_items import (
-    RotationItems,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_peers import Peers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_progress import Progress
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._rotation.rotation_state import RotationState
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import key_rotation_info, provisioned_keys
+from .._rotation.key_plans import NextStep
+from .._rotation.planned_keys import PlannedKey, depends_on_sharing
+from .._rotation.rotation_connection import Overtaken, RotationConnection
+from .._rotation.rotation_inspections import Inspections
+from .._rotation.rotation_items import RotationItems
+from .._rotation.rotation_peers import Peers
+from .._rotation.rotation_progress import Progress
+from .._rotation.rotation_state import RotationState
+from . import key_rotation_info, provisioned_keys
 
 _Task = ControllerTask[Options]
 

@@ -12,23 +12,23 @@ from __future__ import annotations
 
 import time
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.change_options import parse_successor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership.successions import GroupRef, is_affected
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_handover as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.agent_keys import SharesRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import Successor
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import RecordedMembers
+from ...module_utils._formats import canonical, paths
+from ...module_utils._formats.record import Record
+from ...module_utils._membership.change_options import parse_successor
+from ...module_utils._membership.successions import GroupRef, is_affected
+from ...module_utils._protocol import share_handover as protocol
+from ...module_utils._protocol.agent_keys import SharesRequest
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._sealing import layer_requirement
+from ...module_utils._statements.successors import Successor
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import add_warnings
+from .._approvals import vault_contents
+from .._archive import key_summary
+from .._ledger import current_revisions
+from .._ledger.records import ValidRevisions
+from .._membership import handovers
+from .._membership.recorded_members import RecordedMembers
 
 #: The number of seconds between two progress messages.
 _PROGRESS_INTERVAL = 10.0

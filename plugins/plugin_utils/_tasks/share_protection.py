@@ -16,18 +16,18 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import MissingLibrary, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_protection as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.post_quantum_layer import KemRecipient
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions, list_agents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._retention import layer_coverage
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.predicted import PredictedVault
+from ...module_utils._errors import MissingLibrary, OptionError
+from ...module_utils._formats import canonical, paths
+from ...module_utils._protocol import share_protection as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._sealing.groups import parse_groups
+from ...module_utils._sealing.post_quantum_layer import KemRecipient
+from .._ansible.controller_task import ControllerTask
+from .._ledger import current_revisions, stored_shares
+from .._ledger.records import ValidRevisions, list_agents
+from .._log import event_log
+from .._retention import layer_coverage
+from .._vault.predicted import PredictedVault
 
 #: The number of keys between two progress messages.
 _PROGRESS_INTERVAL = 5000

@@ -12,24 +12,24 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AgentUnknown, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import RecordedGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._membership import change_options, successions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import share_repair as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import layer_requirement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup, Successor
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import vault_contents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import current_revisions, stored_shares
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.records import ValidRevisions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.handovers import HandoverIndex
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership.recorded_members import RecordedMembers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import AgentUnknown, OptionError
+from ...module_utils._formats import paths, record
+from ...module_utils._formats.record import RecordedGroup
+from ...module_utils._membership import change_options, successions
+from ...module_utils._protocol import share_repair as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._sealing import layer_requirement
+from ...module_utils._statements.successors import NewGroup, Successor
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import add_warnings
+from .._approvals import vault_contents
+from .._archive import key_summary
+from .._ledger import current_revisions, stored_shares
+from .._ledger.records import ValidRevisions
+from .._membership import handovers
+from .._membership.handovers import HandoverIndex
+from .._membership.recorded_members import RecordedMembers
+from .._vault.contract import Vault
 
 _RECIPIENT_REMEDY = (
     "Choose a recipient who has one, and set keyops_recipient_file to their agent.yml (for the module, "

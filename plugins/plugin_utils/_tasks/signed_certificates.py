@@ -11,25 +11,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileMissing,
-    FormatError,
-    OptionError,
-    PolicyRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import signed_certificates as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import declared_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostFailed,
-    add_warnings,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
+from ...module_utils._errors import FileMissing, FormatError, OptionError, PolicyRefused
+from ...module_utils._formats import canonical
+from ...module_utils._protocol import signed_certificates as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.issuer_types import IssuedRow
+from .._ansible import declared_cas
+from .._ansible.controller_task import ControllerTask
+from .._ansible.host_reply import HostFailed, add_warnings, explain_malformed_reply
+from .._ansible.play_access import PlayAccess
+from .._certificates import (
     absent_cas,
     ca_lineages,
     client_limits,
@@ -39,8 +30,8 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates imp
     reported_chains,
     revocation_notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import purpose_names, short_form
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
+from .._items import purpose_names, short_form
+from .._ledger import certificate_standing
 
 
 def run(task: ControllerTask[protocol.Options]) -> TaskResult:
@@ -72,7 +63,7 @@ def _issue(task: ControllerTask[protocol.Options]) -> TaskResult:
     if task.policy is None or not csrs:
         return _sign(task, csrs)
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import ca_key_policy, key_storage
+    from .._policy import ca_key_policy, key_storage
 
     ca = _read_ca(task)  # 1
     key_storage.check_reported(ca["file"])

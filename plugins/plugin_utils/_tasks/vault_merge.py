@@ -18,31 +18,23 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import vault_merge as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import key_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._copies import (
-    merge_report,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    destroyed_archives,
-    lost_bans,
-    merge,
-    records,
-    standing,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Merge
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging import archive_rules, trust
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.comparison import Comparison
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import Reason
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import rename_option_in_errors
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ...module_utils._errors import OptionError
+from ...module_utils._formats import paths
+from ...module_utils._protocol import vault_merge as protocol
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._sealing.groups import parse_groups
+from .._ansible.controller_task import ControllerTask
+from .._archive import key_summary
+from .._copies import merge_report
+from .._ledger import destroyed_archives, lost_bans, merge, records, standing
+from .._ledger.kinds import Merge
+from .._ledger.merging import archive_rules, trust
+from .._ledger.merging.comparison import Comparison
+from .._ledger.merging.outcomes import Reason
+from .._log import acceptances, event_log, known_heads
+from .._vault.contract import Vault
+from .._vault.named import rename_option_in_errors
+from .._vault.open import open_vault
 
 #: Values that show that the operator mistook a reason option for a switch.
 _SWITCH_VALUES = ("", "yes", "no", "y", "n", "true", "false", "on", "off", "0", "1", "none", "null", "reason")

@@ -10,23 +10,19 @@ from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import crl_sets, trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileMissing,
-    KeyopsError,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import attach, offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import host_remedies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, new_ca_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_cas, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries.ca_copies import CaCopy
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._ca import crl_sets, trusted_cas
+from ...module_utils._errors import FileMissing, KeyopsError, StateError
+from ...module_utils._formats import times
+from ...module_utils._protocol.common import ErrorRow, TaskResult
+from ...module_utils._remedies import attach, offer
+from .._ansible import host_remedies
+from .._ansible.ca_inventory import InventoryCa
+from .._ansible.outcomes import Failure
+from .._certificates import absent_cas, new_ca_keys
+from .._ledger import known_cas, standing
+from .._ledger.entries import ca_copies
+from .._ledger.entries.ca_copies import CaCopy
+from .._vault.contract import Vault
 
 
 @dataclass

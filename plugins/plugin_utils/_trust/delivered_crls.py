@@ -14,19 +14,19 @@ from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import attach
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory, InventoryCa
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificates_in_use, known_cas, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import ca_copies
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import issuer_upkeep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import ca_reports
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ...module_utils._errors import OptionError
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol.common import TaskResult
+from ...module_utils._remedies import attach
+from .._ansible.ca_inventory import CaInventory, InventoryCa
+from .._ansible.managed_host import ManagedHost
+from .._ansible.play_access import PlayAccess
+from .._ledger import certificates_in_use, known_cas, standing
+from .._ledger.entries import ca_copies
+from .._provisioning import issuer_upkeep
+from .._vault.contract import Vault
+from .._vault.open import EmptyVault
+from . import ca_reports
 
 
 @dataclass(frozen=True)

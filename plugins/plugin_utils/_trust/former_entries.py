@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import FormerEntry, TrustRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import known_roots
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.ca_dependence import CaDependence
+from ...module_utils._ca import trusted_cas
+from ...module_utils._errors import FormatError
+from ...module_utils._formats import canonical
+from ...module_utils._protocol.key_services import FormerEntry, TrustRequest
+from .._ansible.host_reply import explain_malformed_reply
+from .._ansible.managed_host import ManagedHost
+from .._ledger import known_roots
+from .._ledger.ca_dependence import CaDependence
 
 
 def list_needed(host: ManagedHost, request: TrustRequest, entries: Sequence[FormerEntry]) -> list[str]:

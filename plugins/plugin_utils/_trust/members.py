@@ -15,29 +15,20 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_services as protocol
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import ca_inventory
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory, InventoryCa
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import (
-    HostFailed,
-    add_warnings,
-    explain_malformed_reply,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.managed_host import ManagedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import ca_lineages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import member_crls, standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import (
-    ca_reports,
-    former_entries,
-    trust_lists,
-    trust_requests,
-)
+from ...module_utils._ca import trusted_cas
+from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol import key_services as protocol
+from ...module_utils._protocol.common import TaskResult
+from .._ansible import ca_inventory
+from .._ansible.ca_inventory import CaInventory, InventoryCa
+from .._ansible.host_reply import HostFailed, add_warnings, explain_malformed_reply
+from .._ansible.managed_host import ManagedHost
+from .._ansible.outcomes import Failure
+from .._ansible.play_access import PlayAccess
+from .._ansible.variable_scope import VariableScope
+from .._certificates import ca_lineages
+from .._ledger import member_crls, standing
+from . import ca_reports, former_entries, trust_lists, trust_requests
 
 
 @dataclass(frozen=True)

@@ -11,14 +11,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies, crl_dates, crl_sets, trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import SourcedCrl
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import controller_paths, named_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
+from ...module_utils._ca import ca_replies, crl_dates, crl_sets, trusted_cas
+from ...module_utils._errors import FormatError, KeyopsError, OptionError
+from ...module_utils._formats import x509_loading
+from ...module_utils._fs import safe_files
+from ...module_utils._keys import pem
+from ...module_utils._protocol.key_services import SourcedCrl
+from .._ansible import controller_paths, named_hosts
+from .._ansible.ca_inventory import InventoryCa
 
 ROOTS = "keyops_trusted_roots"
 CRLS = "keyops_crls"

@@ -13,23 +13,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import trusted_cas
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    HostError,
-    StateError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ErrorRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import (
-    Gap,
-    SingleCa,
-    SourcedCrl,
-    TrustRequest,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import InventoryCa
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust.ca_reports import CaReport
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust.trust_lists import TrustLists
+from ...module_utils._ca import trusted_cas
+from ...module_utils._errors import HostError, StateError, record_missing_library
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.key_services import Gap, SingleCa, SourcedCrl, TrustRequest
+from ...module_utils._remedies import offer
+from .._ansible.ca_inventory import InventoryCa
+from .ca_reports import CaReport
+from .trust_lists import TrustLists
 
 try:
     from cryptography import x509

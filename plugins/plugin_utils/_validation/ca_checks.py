@@ -10,17 +10,17 @@ from collections.abc import Mapping, Sequence
 from functools import cache, cached_property
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import name_constraints
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import alternative_names, ca_limits, csr_profiles
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import declared_cas
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import FixedHostVariables
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory, InventoryCa
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._trust import trust_lists
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.findings import Findings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.host_checks import CheckedHost
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.public_values import has_gaps
+from ...module_utils._ca import name_constraints
+from ...module_utils._errors import OptionError
+from ...module_utils._usage import alternative_names, ca_limits, csr_profiles
+from .._ansible import declared_cas
+from .._ansible.ansible_internals import FixedHostVariables
+from .._ansible.ca_inventory import CaInventory, InventoryCa
+from .._certificates.issuer_kinds import registry
+from .._trust import trust_lists
+from .findings import Findings
+from .host_checks import CheckedHost
+from .public_values import has_gaps
 
 
 class CaChecks:

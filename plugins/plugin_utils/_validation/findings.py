@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
+from ...module_utils._errors import KeyopsError
+from ...module_utils._formats.names import escape_controls
 
 _MAX_LISTED_HOSTS = 3
 _PIN_IN_URI = re.compile(r"pin-value=[^&;\s]*", re.IGNORECASE)

@@ -11,26 +11,21 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeVar, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import own_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import RecoveryGroupOptions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import duty_logins, validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import required_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._disks import declared_disks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import archiving, hsm_sharers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement, policy_loading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import item_checks, people_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.findings import Findings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.public_values import (
-    PublicValues,
-    find_gaps,
-    has_gaps,
-    is_gap,
-)
+from ...module_utils import _options
+from ...module_utils._algorithms import NONSIGNING
+from ...module_utils._certification import own_files
+from ...module_utils._protocol.common import RecoveryGroupOptions
+from .._ansible import duty_logins, validation
+from .._ansible.variable_scope import VariableScope
+from .._declaration import required_archives
+from .._disks import declared_disks
+from .._items import declarations, typed
+from .._items.declarations import Declaration
+from .._operations import archiving, hsm_sharers
+from .._policy import policy_enforcement, policy_loading
+from . import item_checks, people_checks
+from .findings import Findings
+from .public_values import PublicValues, find_gaps, has_gaps, is_gap
 
 #: These variables have only public data, so their templates may read files.
 _PUBLIC_VARIABLES = (

@@ -10,24 +10,18 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
-    batch_sizes,
-    fact_names,
-    required_hosts,
-    variable_names,
-    wrapper_variables,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ansible_internals import (
+from ...module_utils._protocol.common import TaskResult
+from .._ansible import batch_sizes, fact_names, required_hosts, variable_names, wrapper_variables
+from .._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
     list_command_playbooks,
     load_template_plugins,
     read_host_variables,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import inventory_mistakes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.inventory_mistakes import Host
+from .._ansible.lifecycle_action import LifecycleAction
+from . import inventory_mistakes
+from .inventory_mistakes import Host
 
 
 class InventoryAction(LifecycleAction):

@@ -18,13 +18,13 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import is_post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import stray_secrets, variable_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.wrapper_variables import VarsFile
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations, typed
+from ...module_utils._algorithms import is_post_quantum
+from ...module_utils._errors import InventoryMistake
+from ...module_utils._keys import post_quantum
+from ...module_utils._protocol.common import TaskResult
+from .._ansible import stray_secrets, variable_names
+from .._ansible.wrapper_variables import VarsFile
+from .._items import declarations, typed
 
 UNARCHIVED_ADVICE = (
     "If such a key is lost, so is all data encrypted to it. Set keyops_vault and keyops_recovery_groups for the host, "

@@ -10,22 +10,22 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _masking, _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import DEFAULT_BY_USAGE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_plan
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.provisioned_keys import ItemsByModule
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CheckContext
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import unknown_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import policy_enforcement
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import first_certificates, item_mistakes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.findings import Findings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.public_values import has_gaps, is_gap
+from ...module_utils import _masking, _options
+from ...module_utils._algorithms import DEFAULT_BY_USAGE
+from ...module_utils._generation import key_plan
+from ...module_utils._protocol.provisioned_keys import ItemsByModule
+from ...module_utils._stores.location import KeyLocation
+from .._ansible import validation
+from .._certificates import issuers
+from .._certificates.issuer_kinds import registry
+from .._certificates.issuer_kinds.issuer import CheckContext
+from .._declaration import declared_keys
+from .._items import unknown_names
+from .._items.declarations import Declaration
+from .._policy import policy_enforcement
+from .._provisioning import first_certificates, item_mistakes
+from .findings import Findings
+from .public_values import has_gaps, is_gap
 
 
 @dataclass(repr=False)

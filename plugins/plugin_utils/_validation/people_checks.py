@@ -10,23 +10,16 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SELF_SIGNED
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import validation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import registry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CheckContext
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import (
-    help_desk,
-    identities,
-    key_entries,
-    profiles,
-    staff_columns,
-    staff_list,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.key_entries import KeyEntry
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.findings import Findings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation.public_values import has_gaps, is_gap
+from ...module_utils._formats import times
+from ...module_utils._options import SELF_SIGNED
+from .._ansible import validation
+from .._certificates.issuer_kinds import registry
+from .._certificates.issuer_kinds.issuer import CheckContext
+from .._ledger.people import People
+from .._people import help_desk, identities, key_entries, profiles, staff_columns, staff_list
+from .._people.key_entries import KeyEntry
+from .findings import Findings
+from .public_values import has_gaps, is_gap
 
 LIST = "keyops_people"
 COLUMNS = "keyops_people_columns"

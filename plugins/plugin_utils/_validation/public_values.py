@@ -24,9 +24,9 @@ from typing import Any, Literal
 import jinja2
 from jinja2 import nodes
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._masking import format_option_name
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
+from ...module_utils._errors import OptionError
+from ...module_utils._masking import format_option_name
+from .._ansible.variable_scope import VariableScope
 
 _SECRET_OPTION = re.compile(r"(\w+_)?(passphrase|password|pin)|token|role_id|secret_id|jwt|eab_hmac_key")
 _SECRET_PLACEHOLDER = "keyops-unevaluated-secret"  # noqa: S105

@@ -15,16 +15,12 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError, VaultReadOnly
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.paths import (
-    APPROVALS,
-    EVENTS,
-    UNFREEZE_APPROVALS,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
+from ...module_utils._errors import FormatError, OptionError, VaultReadOnly
+from ...module_utils._formats import canonical
+from ...module_utils._formats.paths import APPROVALS, EVENTS, UNFREEZE_APPROVALS
+from ...module_utils._fs import safe_files
+from ...module_utils._keys import pem
+from .contract import Paths, Vault
 
 _FORMAT = "keyops-carried/1"
 #: The maximum file size in bytes, which is enough for a few hundred keys.

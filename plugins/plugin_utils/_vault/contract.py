@@ -27,10 +27,10 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from functools import cached_property
 from types import TracebackType
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ObjectNameError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.evidence import RollbackEvidence
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.read_cache import ReadCache
+from ...module_utils import _sync_points
+from ...module_utils._errors import ObjectNameError, VaultForbidden
+from .evidence import RollbackEvidence
+from .read_cache import ReadCache
 
 #: A top-level prefix and one to four segments. Without dots or upper case, a name means the same in every backend.
 _PATH = re.compile(r"[a-z]{1,32}(?:/[0-9a-z]{1,64}){1,4}")

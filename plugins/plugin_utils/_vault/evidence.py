@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.codec import Head
+    from ...module_utils._statements.codec import Head
 
 
 @dataclass

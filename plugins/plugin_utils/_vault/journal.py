@@ -18,10 +18,10 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import FormatError, VaultError
+from ...module_utils._formats import canonical, times
+from . import numbered
+from .contract import Vault
 
 _FORMAT = "keyops-journal/1"
 _FIELDS = {"created": str, "since": int, "entries": list}

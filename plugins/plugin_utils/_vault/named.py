@@ -14,10 +14,10 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
+from ...module_utils import _options
+from ...module_utils._errors import KeyopsError
+from .contract import Paths, Vault
+from .servers.server_options import read_server_options
 
 _SUBOPTIONS = "|".join(_options.VAULT["vault"]["options"])
 #: Matches "vault" in ``vault.path`` and the like, and in a leading ``vault:``, but not in vault.example.com.

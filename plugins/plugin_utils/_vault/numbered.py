@@ -16,9 +16,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import nullcontext
 from itertools import chain, count, takewhile
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DestroyedRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import DestroyedRefused
+from ...module_utils._formats.names import join_first
+from .contract import Vault
 
 #: Returns an object's path, given the name of its series and its number.
 PathBuilder = Callable[[str, int], str]

@@ -10,19 +10,15 @@ import importlib.util
 import os
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    OptionError,
-    VaultReadOnly,
-    VaultUnavailable,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import sqlite_file
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.carried import open_request
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import describe_address
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import read_server_options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+from ...module_utils import _platform
+from ...module_utils._errors import OptionError, VaultReadOnly, VaultUnavailable
+from ...module_utils._remedies import offer
+from . import sqlite_file
+from .carried import open_request
+from .contract import Paths, Vault
+from .named import describe_address
+from .servers.server_options import read_server_options
+from .sqlite import SqliteVault
 
 # The server client is slow to import, and the workers share one login, so it is imported before Ansible forks.
 # Only the workers know which backend is configured, so an installed hvac is taken to mean that a server is used.
@@ -71,7 +67,7 @@ def _open_request_file(options: Mapping[str, object], check_mode: bool) -> Vault
 def _open_openbao(options: Mapping[str, object], check_mode: bool) -> Vault:
     """Open a vault on an OpenBao or HashiCorp Vault server."""
     # Imported here because it needs the optional library hvac.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.openbao import OpenBaoVault
+    from .servers.openbao import OpenBaoVault
 
     return OpenBaoVault(read_server_options(options, os.environ), writable=not check_mode)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import islice
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from .contract import Vault
 
 #: The number of paths that one call lists.
 _PAGE_SIZE = 5000

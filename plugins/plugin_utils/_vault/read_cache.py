@@ -16,14 +16,8 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _sync_points
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.paths import (
-    EVENTS,
-    FREEZES,
-    LOCATIONS,
-    RECORDS,
-    SIGNING,
-)
+from ...module_utils import _sync_points
+from ...module_utils._formats.paths import EVENTS, FREEZES, LOCATIONS, RECORDS, SIGNING
 
 _NOTES = (SIGNING, FREEZES, LOCATIONS)
 #: The prefixes of the permanent objects.

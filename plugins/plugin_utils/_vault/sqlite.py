@@ -27,17 +27,10 @@ from contextlib import contextmanager
 from typing import Any, TypeVar
 from urllib.parse import quote
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    NotAVault,
-    VaultError,
-    VaultForbidden,
-    VaultFull,
-    VaultReadOnly,
-    VaultUnavailable,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import readme, sqlite_file
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
+from ...module_utils._errors import NotAVault, VaultError, VaultForbidden, VaultFull, VaultReadOnly, VaultUnavailable
+from ...module_utils._remedies import offer
+from . import readme, sqlite_file
+from .contract import Paths, Vault
 
 _Result = TypeVar("_Result")
 

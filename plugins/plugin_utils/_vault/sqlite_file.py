@@ -15,13 +15,7 @@ import os
 import re
 import stat
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    NotAVault,
-    OptionError,
-    VaultForbidden,
-    VaultFull,
-    VaultUnsafe,
-)
+from ...module_utils._errors import NotAVault, OptionError, VaultForbidden, VaultFull, VaultUnsafe
 
 _MOUNTS = "/proc/self/mountinfo"
 _NETWORK_TYPES = frozenset(

@@ -13,9 +13,9 @@ import re
 from collections.abc import Iterator
 from itertools import count
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ...module_utils._errors import VaultForbidden
+from . import numbered, paging
+from .contract import Vault
 
 
 def walk(vault: Vault, series: str) -> Iterator[tuple[str, bytes]]:

@@ -21,7 +21,7 @@ from collections.abc import Iterator
 from contextvars import ContextVar
 from typing import Any, Union
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataTooLarge
+from ..._errors import DataDamaged, DataTooLarge
 
 #: A message or a part of it. Slices of a memoryview copy nothing.
 Buffer = Union[bytes, memoryview]

@@ -14,16 +14,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataDamaged,
-    DataNotOpened,
-    DataTooLarge,
-    DataUnsupported,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, legacy_ciphers
+from ... import _fips
+from ..._errors import DataDamaged, DataNotOpened, DataTooLarge, DataUnsupported, record_missing_library
+from ..._keys import der, legacy_ciphers
+from .ber_walk import Buffer
 
 try:
     from cryptography.exceptions import InvalidTag, UnsupportedAlgorithm

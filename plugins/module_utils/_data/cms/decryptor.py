@@ -22,16 +22,11 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import key_agreement, key_encapsulation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataUnsupported,
-    FormatError,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import rsa_probe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts, der
+from ... import _fips
+from ..._errors import DataUnsupported, FormatError, OptionError, record_missing_library
+from ..._formats import rsa_probe
+from ..._keys import certificate_parts, der
+from . import key_agreement, key_encapsulation
 
 try:
     from cryptography.exceptions import InternalError, UnsupportedAlgorithm

@@ -14,21 +14,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import content_ciphers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import (
-    Decryptor,
-    EncryptedKey,
-    RecipientId,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataError,
-    DataNotOpened,
-    KeyopsError,
-    NoKeyForData,
-    TokenError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
+from ..._errors import DataError, DataNotOpened, KeyopsError, NoKeyForData, TokenError
+from ..._formats.names import join_first
+from . import content_ciphers
+from .ber_walk import Buffer
+from .decryptor import Decryptor, EncryptedKey, RecipientId
 
 #: Each try costs a private key operation and a decryption of the whole content, so large messages get fewer tries.
 MAX_TRIES = 64

@@ -13,11 +13,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME, can_only_agree
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import key_wraps
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ... import _fips
+from ..._algorithms import BY_NAME, can_only_agree
+from ..._errors import DataUnsupported, record_missing_library
+from ..._keys import der
+from . import key_wraps
 
 try:
     from cryptography.hazmat.primitives import hashes

@@ -11,10 +11,10 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME, is_kem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import key_wraps
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ..._algorithms import BY_NAME, is_kem
+from ..._errors import record_missing_library
+from ..._keys import der
+from . import key_wraps
 
 try:
     from cryptography.hazmat.primitives import hashes

@@ -11,9 +11,9 @@ from __future__ import annotations
 import hashlib
 import hmac
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import content_ciphers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ..._errors import record_missing_library
+from ..._keys import der
+from . import content_ciphers
 
 try:
     from cryptography.hazmat.primitives.keywrap import InvalidUnwrap, aes_key_unwrap, aes_key_unwrap_with_padding

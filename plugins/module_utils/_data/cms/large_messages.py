@@ -15,22 +15,11 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import (
-    ber_walk,
-    content_ciphers,
-    envelopes,
-    messages,
-    recipients,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor, EncryptedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataDamaged,
-    DataNotOpened,
-    DataTooLarge,
-    FormatError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ..._errors import DataDamaged, DataNotOpened, DataTooLarge, FormatError
+from ..._keys import der
+from .. import streamed_output
+from . import ber_walk, content_ciphers, envelopes, messages, recipients
+from .decryptor import Decryptor, EncryptedKey
 
 #: How many bytes at the beginning of the file are held in memory.
 _HEAD_SIZE = 8 << 20

@@ -20,22 +20,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Optional
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import (
-    ber_walk,
-    content_ciphers,
-    envelopes,
-    recipients,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.envelopes import DecryptedMessage, Envelope
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataDamaged,
-    DataUnsupported,
-    FormatError,
-    NotEncrypted,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ..._errors import DataDamaged, DataUnsupported, FormatError, NotEncrypted
+from ..._keys import der
+from . import ber_walk, content_ciphers, envelopes, recipients
+from .ber_walk import Buffer
+from .decryptor import Decryptor
+from .envelopes import DecryptedMessage, Envelope
 
 _PKCS7_ARC = "1.2.840.113549.1.7."
 DATA = der.oid(f"{_PKCS7_ARC}1")

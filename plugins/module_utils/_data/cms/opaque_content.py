@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataTooLarge, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ..._errors import DataDamaged, DataTooLarge, FormatError
+from ..._keys import der
+from . import ber_walk, messages
+from .ber_walk import Buffer
 
 _REMOVE_SIGNATURES: ContextVar[bool] = ContextVar("signatures_unwrapped", default=False)
 #: The limit for decompressed content, in bytes. Mail servers accept no larger emails.

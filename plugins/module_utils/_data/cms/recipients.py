@@ -13,22 +13,12 @@ import functools
 from collections.abc import Container, Iterator
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import (
-    ber_walk,
-    key_agreement,
-    key_encapsulation,
-    key_wraps,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import decryptor as decryptors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import EncryptedKey, RecipientId
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataDamaged,
-    DataTooLarge,
-    DataUnsupported,
-    FormatError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ..._errors import DataDamaged, DataTooLarge, DataUnsupported, FormatError
+from ..._keys import der
+from . import ber_walk, key_agreement, key_encapsulation, key_wraps
+from . import decryptor as decryptors
+from .ber_walk import Buffer
+from .decryptor import EncryptedKey, RecipientId
 
 _RSA = der.oid("1.2.840.113549.1.1.1")
 _OAEP = der.oid("1.2.840.113549.1.1.7")
@@ -93,7 +83,7 @@ def parse_as_der(encoded: bytes) -> der.Element:
         return der.read(encoded)
     except FormatError:
         # Imported lazily, because nearly all programs write these parts in DER.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber
+        from ..._keys import ber
 
         return der.read(ber.to_der(encoded))
 

@@ -14,17 +14,12 @@ import hmac
 from collections.abc import Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import MLDSA, find_signature_scheme
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, opaque_content, recipients
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataError,
-    DataUnsupported,
-    FormatError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der
+from ..._algorithms import MLDSA, find_signature_scheme
+from ..._errors import DataError, DataUnsupported, FormatError, record_missing_library
+from ..._formats import x509_loading
+from ..._keys import der
+from . import ber_walk, opaque_content, recipients
+from .ber_walk import Buffer
 
 try:
     from cryptography import x509

@@ -16,14 +16,9 @@ import shlex
 import stat
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import partition_table
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.partition_table import Partition
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataDamaged,
-    DataError,
-    DataUnsupported,
-    FormatError,
-)
+from ..._errors import DataDamaged, DataError, DataUnsupported, FormatError
+from . import partition_table
+from .partition_table import Partition
 
 _QEMU_COMMAND = "qemu-img convert -O raw {image} {raw} (Debian: qemu-utils)"
 _EWF_COMMAND = "ewfexport -u -f raw -t {image} {image} (Debian: ewf-tools)"

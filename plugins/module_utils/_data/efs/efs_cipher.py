@@ -17,10 +17,10 @@ import struct
 import sys
 from array import array
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import FileKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import legacy_ciphers
+from ... import _fips
+from ..._errors import record_missing_library
+from ..._keys import legacy_ciphers
+from .efs_metadata import FileKey
 
 try:
     from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes

@@ -19,16 +19,16 @@ import contextlib
 import dataclasses
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_cipher
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_files import EncryptedFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import FileKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_outputs import OutputJournal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_record import Attribute
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_volume import Volume
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import Draft, NewFile
+from ..._errors import DataDamaged, FileError
+from ..._fs import safe_directories, safe_files
+from ..._fs.draft_files import Draft, NewFile
+from .. import streamed_output
+from . import efs_cipher
+from .efs_files import EncryptedFile
+from .efs_metadata import FileKey
+from .efs_outputs import OutputJournal
+from .ntfs_record import Attribute
+from .ntfs_volume import Volume
 
 _CHUNK_SIZE = 1 << 20
 

@@ -17,24 +17,11 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_metadata
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import KeyHolder
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_record import (
-    COMPRESSED,
-    DATA,
-    ENCRYPTED,
-    LOGGED_STREAM,
-    Attribute,
-    Entry,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_volume import Volume
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataDamaged,
-    DataError,
-    DataUnsupported,
-    FormatError,
-    NotEncrypted,
-)
+from ..._errors import DataDamaged, DataError, DataUnsupported, FormatError, NotEncrypted
+from . import efs_metadata
+from .efs_metadata import KeyHolder
+from .ntfs_record import COMPRESSED, DATA, ENCRYPTED, LOGGED_STREAM, Attribute, Entry
+from .ntfs_volume import Volume
 
 _EFS_ATTRIBUTE_NAME = "$EFS"
 #: The bytes to search for in the master file table. The name's last letter is left out, because it may be at the end

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import efs_metadata
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_files import EncryptedFile, summarize_names
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_metadata import FileKey, KeyHolder
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataError, DataUnsupported, NoKeyForData
+from ..._errors import DataError, DataUnsupported, NoKeyForData
+from ..cms.decryptor import Decryptor
+from . import efs_metadata
+from .efs_files import EncryptedFile, summarize_names
+from .efs_metadata import FileKey, KeyHolder
 
 #: A crafted volume may list one certificate very often, and each try is slow on a token.
 _MAX_TRIES = 64

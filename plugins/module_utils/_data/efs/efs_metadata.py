@@ -15,16 +15,8 @@ from __future__ import annotations
 import struct
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import (
-    RSA_PKCS1,
-    EncryptedKey,
-    RecipientId,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataDamaged,
-    DataNotOpened,
-    DataUnsupported,
-)
+from ..._errors import DataDamaged, DataNotOpened, DataUnsupported
+from ..cms.decryptor import RSA_PKCS1, EncryptedKey, RecipientId
 
 #: Windows limits the attribute to 256 KiB.
 MAX_SIZE = 1 << 18

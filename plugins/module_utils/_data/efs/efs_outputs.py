@@ -19,12 +19,12 @@ import os
 from collections.abc import Iterator
 from typing import Union, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.plaintext_guard import Origin
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing, FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from ..._errors import FileError, FileMissing, FormatError
+from ..._formats import canonical
+from ..._fs import safe_directories, safe_files
+from .. import streamed_output
+from ..plaintext_guard import Origin
+from ..streamed_output import FileState
 
 _FORMAT = "keyops-efs-made/1"
 _FIELDS = {"path": str, "output": dict, "image": dict}

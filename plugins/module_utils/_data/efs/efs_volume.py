@@ -18,35 +18,14 @@ import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import process_pool
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import (
-    disk_image,
-    efs_decryption,
-    efs_files,
-    efs_keys,
-    efs_outputs,
-    ntfs_volume,
-    volume_image,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.disk_image import FoundVolume
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.efs_files import EncryptedFile, UnreadableFile
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
-    DECRYPTED,
-    FAILED,
-    KEPT,
-    ItemOutcome,
-    Source,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataDamaged,
-    DataError,
-    FileError,
-    FormatError,
-    KeyopsError,
-    NotEncrypted,
-)
+from ..._errors import DataDamaged, DataError, FileError, FormatError, KeyopsError, NotEncrypted
+from .. import process_pool
+from ..cms.decryptor import Decryptor
+from ..item_outcomes import DECRYPTED, FAILED, KEPT, ItemOutcome, Source
+from ..streamed_output import FileState
+from . import disk_image, efs_decryption, efs_files, efs_keys, efs_outputs, ntfs_volume, volume_image
+from .disk_image import FoundVolume
+from .efs_files import EncryptedFile, UnreadableFile
 
 #: How many data streams are collected before they are sent to a worker process.
 _BATCH_SIZE = 4

@@ -13,7 +13,7 @@ import struct
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ..._errors import FormatError
 
 #: Attribute types.
 STANDARD_INFORMATION = 0x10

@@ -18,16 +18,9 @@ import os
 import struct
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import disk_image, ntfs_record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs.ntfs_record import (
-    ATTRIBUTE_LIST,
-    DATA,
-    FILE_NAME,
-    Attribute,
-    DataRun,
-    Entry,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ..._errors import FormatError
+from . import disk_image, ntfs_record
+from .ntfs_record import ATTRIBUTE_LIST, DATA, FILE_NAME, Attribute, DataRun, Entry
 
 #: The record number of the root directory.
 _ROOT_RECORD = 5

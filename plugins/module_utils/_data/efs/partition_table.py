@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
+from ..._errors import FormatError
 
 _SECTOR_SIZES = (512, 4096)
 #: How many of a disk's first bytes are needed to recognize it.

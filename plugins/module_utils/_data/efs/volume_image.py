@@ -8,10 +8,10 @@ from __future__ import annotations
 import os
 import stat
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.efs import disk_image
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
+from ..._errors import KeyopsError
+from ..._fs import safe_directories
+from .. import streamed_output
+from . import disk_image
 
 
 def is_image(path: str) -> bool:

@@ -15,14 +15,9 @@ import struct
 import subprocess
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    archive_detection,
-    compression,
-    encryption_markers,
-    optional_programs,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataUnsupported
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
+from ..._errors import DataDamaged, DataUnsupported
+from ..._fs import memory_file
+from .. import archive_detection, compression, encryption_markers, optional_programs
 
 TNEF = "tnef"
 OUTLOOK_MESSAGE = "msg"
@@ -155,8 +150,8 @@ def extract_message(container_format: str, content: bytes) -> bytes | None:
 def _has_no_encrypted_content(container_format: str, content: bytes) -> bool:
     """Return whether a .pst or .zip file contains nothing encrypted. An unreadable .zip file counts as unencrypted."""
     # Imported lazily, because both formats are rare.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._data import archives
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
+    from .. import archives
+    from ..outlook import data_file
 
     with memory_file.open_with_content(content) as file:
         if container_format == OUTLOOK_DATA_FILE:

@@ -14,9 +14,9 @@ import base64
 import hashlib
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import content_ciphers, messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mime
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataNotOpened
+from ..._errors import DataNotOpened
+from ..cms import content_ciphers, messages
+from . import mime
 
 #: How many bytes of decrypted content without a MIME header must be text.
 _SAMPLE_SIZE = 64

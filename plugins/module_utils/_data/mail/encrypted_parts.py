@@ -13,9 +13,9 @@ from __future__ import annotations
 import binascii
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import encryption_markers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import containers, mime
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataUnsupported
+from ..._errors import DataUnsupported
+from .. import encryption_markers
+from . import containers, mime
 
 MESSAGE = "message"
 MAIL = "mail"

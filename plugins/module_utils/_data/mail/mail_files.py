@@ -13,12 +13,12 @@ import codecs
 import re
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import compression
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import FAILED
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import containers, smime
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.mail_outcome import MailResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataError, DataTooLarge
+from ..._errors import DataDamaged, DataError, DataTooLarge
+from .. import compression
+from ..cms.decryptor import Decryptor
+from ..item_outcomes import FAILED
+from . import containers, smime
+from .mail_outcome import MailResult
 
 #: Mail servers accept no larger emails, and several copies of an email are in memory at once.
 MAX_SIZE = 96 << 20

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import FAILED, KEPT, ItemOutcome
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
+from ..._errors import KeyopsError
+from ..item_outcomes import FAILED, KEPT, ItemOutcome
 
 
 def describe_oversized(name: str, max_size: int, is_encrypted: bool, offset: int = -1) -> ItemOutcome:

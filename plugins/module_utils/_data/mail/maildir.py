@@ -18,17 +18,14 @@ import os
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    encryption_markers,
-    plaintext_guard,
-    process_pool,
-    streamed_output,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import FAILED, ItemOutcome, Tally
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.mail_outcome import describe_oversized
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.maildir_contents import (
+from ..._errors import FileError, KeyopsError
+from ..._fs import safe_directories, safe_files
+from .. import encryption_markers, plaintext_guard, process_pool, streamed_output
+from ..cms.decryptor import Decryptor
+from ..item_outcomes import FAILED, ItemOutcome, Tally
+from . import mail_files
+from .mail_outcome import describe_oversized
+from .maildir_contents import (
     MAIL_DIRECTORIES,
     METADATA_FILES,
     MailFile,
@@ -36,9 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.maildi
     list_mails,
     list_mails_in_folders,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.maildir_outputs import ExistingMails
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
+from .maildir_outputs import ExistingMails
 
 #: A larger email is copied without being decrypted, as in an mbox.
 MAX_MAIL_SIZE = 96 << 20

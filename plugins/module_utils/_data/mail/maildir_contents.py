@@ -16,10 +16,10 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import directory_contents
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FileMissing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
+from ..._errors import FileError, FileMissing
+from ..._fs import safe_directories
+from .. import directory_contents
+from ..streamed_output import FileState
 
 #: The subdirectories of a folder that hold emails.
 MAIL_DIRECTORIES = ("cur", "new")

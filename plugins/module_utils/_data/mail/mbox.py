@@ -20,14 +20,10 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    encryption_markers,
-    process_pool,
-    streamed_output,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import ItemOutcome, Tally
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_outcome, smime
+from .. import encryption_markers, process_pool, streamed_output
+from ..cms.decryptor import Decryptor
+from ..item_outcomes import ItemOutcome, Tally
+from . import mail_outcome, smime
 
 _CHUNK_SIZE = 4 << 20
 #: A larger email is copied without being decrypted, because several copies of an email are in memory at once.

@@ -11,10 +11,10 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mime
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged
+from ..._errors import DataDamaged
+from ..cms import ber_walk, messages
+from ..cms.ber_walk import Buffer
+from . import mime
 
 #: A message below this size is parsed faster as bytes than as a memoryview, despite the copying.
 _MEMORYVIEW_THRESHOLD = 1 << 20

@@ -16,7 +16,7 @@ import string
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mime_parameters
+from . import mime_parameters
 
 #: A header field. The groups are its complete lines, its name and its value.
 _FIELD = re.compile(rb"^(([!-9;-~]+)[ \t]*:((?:[^\n]*)(?:\n[ \t][^\n]*)*)\n?)", re.MULTILINE)

@@ -11,18 +11,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import encryption_markers, streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import messages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import (
-    DECRYPTED,
-    ItemOutcome,
-    Source,
-    describe_failure,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
+from ..._errors import KeyopsError
+from ..._fs import safe_files
+from .. import encryption_markers, streamed_output
+from ..cms import messages
+from ..cms.decryptor import Decryptor
+from ..item_outcomes import DECRYPTED, ItemOutcome, Source, describe_failure
+from . import mail_files
 
 #: Mail servers accept no larger emails, and several copies of a file are in memory at once.
 MAX_SIZE = 128 << 20

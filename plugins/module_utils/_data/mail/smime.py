@@ -24,28 +24,14 @@ import re
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import compression, encryption_markers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import ber_walk, messages, opaque_content
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.ber_walk import Buffer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms.decryptor import Decryptor
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import DECRYPTED, FAILED
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import (
-    containers,
-    decrypted_entity,
-    encrypted_parts,
-    message_body,
-    mime,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail.mail_outcome import MailResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    DataDamaged,
-    DataError,
-    DataTooLarge,
-    DataUnsupported,
-    KeyopsError,
-    NoKeyForData,
-    TokenError,
-)
+from ..._errors import DataDamaged, DataError, DataTooLarge, DataUnsupported, KeyopsError, NoKeyForData, TokenError
+from .. import compression, encryption_markers
+from ..cms import ber_walk, messages, opaque_content
+from ..cms.ber_walk import Buffer
+from ..cms.decryptor import Decryptor
+from ..item_outcomes import DECRYPTED, FAILED
+from . import containers, decrypted_entity, encrypted_parts, message_body, mime
+from .mail_outcome import MailResult
 
 _MAX_DEPTH = 24
 _MAX_PARTS = 10_000
@@ -327,7 +313,7 @@ class _MailDecryption:
 
         if content and message_type == messages.SIGNED_DATA and self._should_remove_signature(content):
             # Imported lazily, because it is rarely needed and takes a tenth of a second.
-            from ansible_collections.keyops.lifecycle.plugins.module_utils._data.cms import signers
+            from ..cms import signers
 
             self.signers += signers.describe_signers(message, content)
             return content

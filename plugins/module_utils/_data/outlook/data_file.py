@@ -16,8 +16,8 @@ import zlib
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import encryption_markers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataUnsupported
+from ..._errors import DataDamaged, DataUnsupported
+from .. import encryption_markers
 
 
 class _Layout(NamedTuple):

@@ -21,14 +21,10 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import (
-    encryption_markers,
-    extracted_files,
-    optional_programs,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import mail_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.outlook import data_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import DataDamaged, DataUnsupported
+from ..._errors import DataDamaged, DataUnsupported
+from .. import encryption_markers, extracted_files, optional_programs
+from ..mail import mail_files
+from . import data_file
 
 _BOUNDARY_PREFIX = b"-LibPST-iamunique-"
 _BOUNDARY_NUMBER = re.compile(_BOUNDARY_PREFIX + rb"(\d+_)")

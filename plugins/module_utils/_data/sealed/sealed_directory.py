@@ -26,35 +26,17 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.sealed_files import (
-    Input,
-    hash_file,
-    hash_inputs,
-    walk,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.sealed_names import (
-    OUTPUTS,
-    SOURCES,
-    SUMMARY,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyopsError, SignatureInvalid
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile, create_drafts, sync
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import is_temporary_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import UsedKeyRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import (
-    FailureRow,
-    MissingKeyRow,
-    SourceRow,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.report_statements import (
-    ChecksumList,
-    MissingKey,
-    RecoveredData,
-    UsedKey,
-)
+from ..._errors import FileError, KeyopsError, SignatureInvalid
+from ..._formats import canonical, times
+from ..._fs import safe_files
+from ..._fs.draft_files import NewFile, create_drafts, sync
+from ..._fs.safe_directories import is_temporary_name
+from ..._keys.identity import key_id_of_certificate
+from ..._protocol.approvals import UsedKeyRow
+from ..._protocol.data_recovery import FailureRow, MissingKeyRow, SourceRow
+from ..._statements.report_statements import ChecksumList, MissingKey, RecoveredData, UsedKey
+from .sealed_files import Input, hash_file, hash_inputs, walk
+from .sealed_names import OUTPUTS, SOURCES, SUMMARY
 
 #: A summary lists only the first failures, so this size is enough for hundreds of thousands of sources.
 _MAX_SUMMARY_SIZE = 256 * 1024 * 1024

@@ -16,12 +16,12 @@ import stat
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.streamed_output import FileState
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
+from ..._errors import FileError
+from ..._fs import safe_directories
+from ..._fs.safe_directories import explain_error
+from .. import streamed_output
+from ..mail import maildir_contents
+from ..streamed_output import FileState
 
 _CHUNK_SIZE = 1024 * 1024
 _READ_FLAGS = os.O_RDONLY | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC | os.O_NOFOLLOW

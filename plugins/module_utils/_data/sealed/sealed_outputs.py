@@ -13,14 +13,14 @@ import os
 from collections import Counter
 from collections.abc import Callable, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data import streamed_output
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.item_outcomes import Source, SourceOutputs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.mail import maildir_contents
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.sealed_files import walk
-from ansible_collections.keyops.lifecycle.plugins.module_utils._data.sealed.sealed_names import OUTPUTS, SOURCES
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import is_temporary_name
+from ..._errors import FileError
+from ..._fs import safe_files
+from ..._fs.safe_directories import is_temporary_name
+from .. import streamed_output
+from ..item_outcomes import Source, SourceOutputs
+from ..mail import maildir_contents
+from .sealed_files import walk
+from .sealed_names import OUTPUTS, SOURCES
 
 
 def require_only_own_outputs(directory: str, outputs: Iterable[SourceOutputs], report_paths: Iterable[str]) -> None:

@@ -17,14 +17,10 @@ import hashlib
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    FormatError,
-    KeyUnreadable,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, pkcs8
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts, PrivateKey
+from ... import _fips
+from ..._errors import AlgorithmUnavailable, FormatError, KeyUnreadable
+from ..._model import KeyFacts, PrivateKey
+from .. import der, pkcs8
 
 PLUGIN = "a plugin identity, which is not supported"
 POST_QUANTUM = "a post-quantum identity, which is not supported"

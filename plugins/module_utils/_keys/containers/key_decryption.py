@@ -10,15 +10,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    FormatError,
-    WrongPassphrase,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity, pkcs8
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2, pkcs12
+from ... import _fips
+from ..._errors import AlgorithmUnavailable, FormatError, WrongPassphrase, record_missing_library
+from .. import der, identity, pkcs8
+from . import pbes2, pkcs12
 
 try:
     from cryptography.exceptions import UnsupportedAlgorithm

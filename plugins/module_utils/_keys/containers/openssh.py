@@ -8,9 +8,9 @@ These are authentication keys. They are never archived or generated here, and ar
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import BY_NAME
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
+from ..._algorithms import BY_NAME
+from ..._errors import FormatError
+from .. import der, identity
 
 _MAGIC = b"openssh-key-v1\0"
 _CERTIFICATE_SUFFIX = b"-cert-v01@openssh.com"

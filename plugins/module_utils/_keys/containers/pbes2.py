@@ -16,13 +16,9 @@ import secrets
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    WrongPassphrase,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, legacy_ciphers
+from ... import _fips
+from ..._errors import FormatError, WrongPassphrase, record_missing_library
+from .. import der, legacy_ciphers
 
 try:
     from cryptography.hazmat.primitives import padding

@@ -17,13 +17,9 @@ import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    FormatError,
-    WrongPassphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pbes2, pkcs12_ciphers
+from ..._errors import AlgorithmUnavailable, FormatError, WrongPassphrase
+from .. import ber, der
+from . import pbes2, pkcs12_ciphers
 
 _DATA = "1.2.840.113549.1.7.1"
 _ENCRYPTED = "1.2.840.113549.1.7.6"

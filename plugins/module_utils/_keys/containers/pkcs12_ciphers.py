@@ -10,14 +10,10 @@ from __future__ import annotations
 
 import contextlib
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _fips
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    WrongPassphrase,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import ber, der, legacy_ciphers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import pkcs12_kdf
+from ... import _fips
+from ..._errors import FormatError, WrongPassphrase, record_missing_library
+from .. import ber, der, legacy_ciphers
+from . import pkcs12_kdf
 
 try:
     from cryptography.hazmat.primitives.ciphers import Cipher, modes

@@ -13,8 +13,8 @@ import base64
 import binascii
 import re
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import openssh
+from ..._errors import FormatError
+from . import openssh
 
 MAGIC = b"PuTTY-User-Key-File-"
 _ENCRYPTION = re.compile(rb"^Encryption: *([^\r\n]*)", re.M)

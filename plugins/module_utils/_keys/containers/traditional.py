@@ -5,9 +5,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import der, identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.pkcs8 import PrivateKeyInfo, convert_to_named_curve
+from ..._errors import FormatError
+from .. import der, identity
+from ..pkcs8 import PrivateKeyInfo, convert_to_named_curve
 
 
 def parse(data: bytes) -> PrivateKeyInfo:

@@ -13,26 +13,18 @@ import os
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, NotArchivedRefused, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
-    AppliedDecision,
-    ExistingKey,
-    KeySpec,
-    PlannedAction,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files, key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    choose_next_protection,
-    path_in_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.containers import age
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.generation import FileStorage
+from ... import _receipts
+from ..._errors import KeyExists, NotArchivedRefused, OptionError
+from ..._formats import age_locations
+from ..._fs import safe_directories, safe_files
+from ..._generation.store import AppliedDecision, ExistingKey, KeySpec, PlannedAction
+from ..._key_access import age_files, key_removal
+from ..._key_access.key_files import choose_next_protection, path_in_errors
+from ..._keys.containers import age
+from ..._protocol.private_key import KeyItem
+from ..._remedies import offer
+from ..batches import StoreContext
+from ..files.generation import FileStorage
 
 
 class AgeStorage(FileStorage):

@@ -8,16 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import (
-    InspectedKey,
-    Inspection,
-    KeptKey,
-    build_found_item,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files, key_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import PREDECESSOR, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.inspection import FileInspection
+from ..._formats import age_locations
+from ..._inspection.store import InspectedKey, Inspection, KeptKey, build_found_item
+from ..._key_access import age_files, key_files
+from ..._protocol.private_key_info import PREDECESSOR, KeyItem
+from ..files.inspection import FileInspection
 
 
 class AgeInspection(FileInspection):

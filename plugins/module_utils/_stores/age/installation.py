@@ -7,21 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    choose_next_protection,
-    read_mode,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
-    recovered_certificates,
-    recovered_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
+from ..._errors import OptionError
+from ..._formats import age_locations
+from ..._fs import safe_files
+from ..._key_access import age_files
+from ..._key_access.key_files import choose_next_protection, read_mode
+from ..._key_recovery import recovered_certificates, recovered_files
+from ..._key_recovery.store import InstallingStore, KeyToInstall
+from ..._model import PrivateKey
+from ..._protocol.key_recovery import KeyItem
 
 
 class IdentityTargets(InstallingStore):

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN
+from ..._errors import OptionError
+from ..._formats import age_locations
+from ..._remedies import offer
+from ..location import TOKEN
 
 #: By option, why it cannot apply.
 _INAPPLICABLE = {

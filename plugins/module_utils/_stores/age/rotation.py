@@ -8,21 +8,16 @@ The successor is an ordinary key file until the switch, which adds it at the top
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyExists
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    choose_next_protection,
-    load_validated,
-    read_facts,
-    read_mode,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Permit
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import Rotation, StoredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.rotation import FileRotation
+from ..._errors import FileError, KeyExists
+from ..._fs import safe_files
+from ..._key_access import age_files
+from ..._key_access.key_files import choose_next_protection, load_validated, read_facts, read_mode
+from ..._key_access.key_removal import Permit
+from ..._remedies import offer
+from ..._rotation import rotation_files
+from ..._rotation.rotation_files import PendingSwitch
+from ..._rotation.store import Rotation, StoredKey
+from ..files.rotation import FileRotation
 
 
 class AgeRotation(FileRotation):

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import FurtherKeys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import age_locations
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import age_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.sealing import KeyFiles
+from ..._archiving.store import FurtherKeys
+from ..._formats import age_locations
+from ..._key_access import age_files
+from ..._protocol.key_archive import KeyItem
+from ..._rotation import replaced_keys
+from ..batches import StoreContext
+from ..files.sealing import KeyFiles
 
 
 class IdentityFiles(KeyFiles):

@@ -9,12 +9,9 @@ from collections.abc import Mapping
 from contextlib import ExitStack
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, KeyNotFound, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import (
-    KeyReader,
-    load_with_quick_check,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import KeyItem
+from ..._errors import FileMissing, KeyNotFound, KeyopsError
+from ..._key_access.key_reader import KeyReader, load_with_quick_check
+from ..._protocol.data_recovery import KeyItem
 
 
 def load_keys(items: Mapping[str, KeyItem], lock_in: str | None, stack: ExitStack) -> list[tuple[Any, list[bytes]]]:

@@ -14,37 +14,22 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _platform, _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileError,
-    HalvesDiffer,
-    KeyExists,
-    KeyopsError,
-    KeyUnreadable,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.key_plan import list_differences
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
-    AppliedDecision,
-    ExistingKey,
-    GeneratingStore,
-    KeySpec,
-    PlannedAction,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    choose_next_protection,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import availability, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
+from ... import _mistaken_secrets, _platform, _receipts
+from ..._algorithms import NONSIGNING
+from ..._errors import FileError, HalvesDiffer, KeyExists, KeyopsError, KeyUnreadable, OptionError
+from ..._fs import safe_directories, safe_files
+from ..._generation import key_file_warnings
+from ..._generation.key_plan import list_differences
+from ..._generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
+from ..._key_access import key_bundles, key_removal
+from ..._key_access.key_files import choose_next_protection
+from ..._keys import availability, reference
+from ..._keys import file as key_file
+from ..._keys.generate import generate
+from ..._model import PrivateKey
+from ..._protocol.private_key import KeyItem
+from ..._remedies import offer
+from ..batches import StoreContext
 
 #: No private key file is larger: RSA-16384 in PEM has 13 kB.
 _MAX_KEY_FILE_SIZE = 256 * 1024
@@ -177,7 +162,7 @@ class FileStorage(GeneratingStore):
     def build_signing_proof(self, spec: KeySpec, existing: ExistingKey) -> bytes | None:
         """Sign a proof of possession with the key; return None if its type is not used to sign."""
         # Not at the top: a key that is registered needs no proof.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
+        from ..._statements import signing_proof
 
         private_key = key_file.validate_and_load(key_bundles.load(existing.required_file.content, spec.passphrase))
         return signing_proof.prove(private_key, existing.facts.key_id)
@@ -262,8 +247,8 @@ def _find_certificate_objection(spec: KeySpec, existing: ExistingKey) -> str | N
     if not os.path.exists(spec.certificate):
         return f"its certificate {spec.certificate} does not exist: correct the option certificate"
     # Not at the top: keys that this collection has generated store their usage.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+    from ..._certification import certificate_files
+    from ..._usage import usages
 
     certificates = certificate_files.read_key_certificates(spec.certificate, existing.facts.key_id, spec.passphrase)
     if not certificates:

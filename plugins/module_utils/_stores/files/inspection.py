@@ -9,19 +9,15 @@ import os
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery.search import FileInfo
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, KeyUnreadable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.safe_directories import explain_error
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import (
-    InspectedKey,
-    InspectingStore,
-    Inspection,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import MAX_KEY_FILE_SIZE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader, is_encrypted
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import KeyItem
+from ..._discovery.search import FileInfo
+from ..._errors import KeyopsError, KeyUnreadable
+from ..._fs import safe_files
+from ..._fs.safe_directories import explain_error
+from ..._inspection.store import InspectedKey, InspectingStore, Inspection
+from ..._key_access.key_files import MAX_KEY_FILE_SIZE
+from ..._key_access.key_reader import KeyReader, is_encrypted
+from ..._keys import reference
+from ..._protocol.private_key_info import KeyItem
 
 
 class FileInspection(InspectingStore):

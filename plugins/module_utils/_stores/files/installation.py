@@ -7,30 +7,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    AlgorithmUnavailable,
-    KeyExists,
-    KeyUnreadable,
-    WrongPassphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    load_validated,
-    read_facts,
-    read_mode,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import (
-    recovered_certificates,
-    recovered_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ... import _mistaken_secrets
+from ..._errors import AlgorithmUnavailable, KeyExists, KeyUnreadable, WrongPassphrase
+from ..._fs import safe_files
+from ..._key_access import key_bundles
+from ..._key_access.key_files import load_validated, read_facts, read_mode
+from ..._key_recovery import recovered_certificates, recovered_files
+from ..._key_recovery.store import InstallingStore, KeyToInstall
+from ..._keys import file as key_file
+from ..._keys import reference
+from ..._model import KeyFacts
+from ..._protocol.key_recovery import KeyItem
+from ..._remedies import offer
 
 
 class FileTargets(InstallingStore):

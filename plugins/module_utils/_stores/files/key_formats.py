@@ -9,17 +9,17 @@ that it only signs (_usage/encryption_evidence.py). So only a TLS key keeps a tr
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import MAX_KEY_FILE_SIZE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from ..._errors import FileError, record_missing_library
+from ..._fs import safe_files
+from ..._key_access import key_bundles
+from ..._key_access.key_files import MAX_KEY_FILE_SIZE
+from ..._keys import file as key_file
+from ..._keys import pem
+from ..._model import KeyFacts
+from ..._protocol.key_rotation import KeyItem
+from ..._remedies import offer
+from ..._usage import usages
+from ..._usage.key_evidence import CertificateFacts
 
 try:
     from cryptography.hazmat.primitives import serialization

@@ -7,17 +7,17 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists, KeyNotFound
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import load_validated, read_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.key_restore import get_next_path, get_old_path
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RestoreItem, RestoringStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files import key_formats
+from ..._certification import certificate_files
+from ..._errors import KeyExists, KeyNotFound
+from ..._fs import safe_files
+from ..._key_access import key_bundles
+from ..._key_access.key_files import load_validated, read_facts
+from ..._model import KeyFacts
+from ..._rotation import rotation_files
+from ..._rotation.key_restore import get_next_path, get_old_path
+from ..._rotation.rotation_files import PendingSwitch
+from ..._rotation.store import RestoreItem, RestoringStore
+from . import key_formats
 
 
 class FileRestore(RestoringStore):

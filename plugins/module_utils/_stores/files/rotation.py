@@ -12,11 +12,11 @@ from __future__ import annotations
 import os
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, KeyUnreadable, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles, key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
+from ..._certification import certificate_files
+from ..._errors import FileError, KeyUnreadable, OptionError
+from ..._fs import safe_files
+from ..._key_access import key_bundles, key_removal
+from ..._key_access.key_files import (
     MAX_KEY_FILE_SIZE,
     choose_next_protection,
     load_validated,
@@ -24,24 +24,15 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_f
     read_facts,
     read_mode,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import (
-    replaced_keys,
-    rotation_certificates,
-    rotation_files,
-    switch_files,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files import rotation_obstacles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-    build_predecessor_name,
-    build_successor_name,
-)
+from ..._keys import reference
+from ..._protocol.key_rotation import KeyItem
+from ..._remedies import offer
+from ..._rotation import replaced_keys, rotation_certificates, rotation_files, switch_files
+from ..._rotation.rotation_files import PendingSwitch
+from ..._rotation.store import RotatingStore, Rotation, StoredKey
+from ..batches import StoreContext
+from ..location import KeyLocation, build_predecessor_name, build_successor_name
+from . import rotation_obstacles
 
 
 class FileRotation(RotatingStore):
@@ -121,7 +112,7 @@ class FileRotation(RotatingStore):
     def prepare_successor(self, rotation: Rotation, current: StoredKey, successor: StoredKey) -> list[str]:
         """Give the successor the old file's format and attributes, so that a service can read its key at all times."""
         # Not at the top: most runs switch no key.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files import key_formats
+        from . import key_formats
 
         item = rotation.item
         leaf = None

@@ -11,20 +11,16 @@ import pwd
 import stat
 from collections.abc import Callable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import file_owners, safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation import key_file_warnings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_bundles
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import (
-    MAX_KEY_FILE_SIZE,
-    choose_next_protection,
-    read_mode,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem, reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files, switch_obstacles
+from ..._certification import certificate_files
+from ..._errors import FileError, OptionError
+from ..._fs import file_owners, safe_files
+from ..._generation import key_file_warnings
+from ..._key_access import key_bundles
+from ..._key_access.key_files import MAX_KEY_FILE_SIZE, choose_next_protection, read_mode
+from ..._keys import pem, reference
+from ..._protocol.key_rotation import KeyItem
+from ..._remedies import offer
+from ..._rotation import rotation_files, switch_obstacles
 
 
 def check_key_file(item: KeyItem, key_id: str) -> None:

@@ -9,24 +9,15 @@ import os
 import re
 from collections.abc import Iterator
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import SealingJob, SealingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyNotFound,
-    KeyopsError,
-    OptionError,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_reader import KeyReader
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import KeyItem, RelayedKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-    build_predecessor_name,
-    build_rotation_base,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import Findings
+from ..._archiving.store import SealingJob, SealingStore
+from ..._errors import KeyNotFound, KeyopsError, OptionError, StateError
+from ..._key_access.key_reader import KeyReader
+from ..._keys import reference
+from ..._model import KeyFacts
+from ..._protocol.key_archive import KeyItem, RelayedKey
+from ..._remedies import offer
+from ..._usage.directory_certificates import Findings
+from ..location import KeyLocation, build_predecessor_name, build_rotation_base
 
 _PREDECESSOR_NAME = re.compile(r"(.+)\.[0-9a-f]{16}")
 
@@ -58,7 +49,7 @@ class KeyFiles(SealingStore):
     def seal(self, job: SealingJob) -> RelayedKey:
         """Load and validate a key, check that it is unchanged, and encrypt it for the archive."""
         # Imported here, so that a host whose keys are all archived loads no sealing code.
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import key_sealing
+        from ..._archiving import key_sealing
 
         key, private_key = self._reader.load_validated(KeyLocation.of_item(job.item).text, job.item["passphrase"])
         if key.facts.key_id != job.key_id:

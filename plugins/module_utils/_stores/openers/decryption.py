@@ -9,8 +9,8 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from typing import Any, Optional
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, FILE, TOKEN, StoreKind
+from ..._protocol.data_recovery import KeyItem
+from ..location import AGE, FILE, TOKEN, StoreKind
 
 #: Takes items by option name, the directory with the locks or None, and a stack that closes the store. Returns each
 #: private key object, with the DER certificates that the store has for it. Error messages begin with the option name.
@@ -20,11 +20,11 @@ KeyLoader = Callable[[Mapping[str, KeyItem], Optional[str], ExitStack], list[tup
 def choose_loader(kind: StoreKind) -> KeyLoader:
     """Import and return the loader for one kind; raise KeyReferenceError if its keys cannot decrypt data."""
     if kind in (FILE, AGE):
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files import decryption as files
+        from ..files import decryption as files
 
         return files.load_keys
     if kind is TOKEN:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import decryption as tokens
+        from ..tokens import decryption as tokens
 
         return tokens.load_keys
     raise kind.explain_unsupported("used to decrypt data")

@@ -7,17 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import InspectingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import KeyItem, TokenItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext, group_by_kind
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    AGE,
-    FILE,
-    TOKEN,
-    KeyLocation,
-    StoreKind,
-)
+from ..._inspection.store import InspectingStore
+from ..._protocol.private_key_info import KeyItem, TokenItem
+from .. import registry
+from ..batches import StoreContext, group_by_kind
+from ..location import AGE, FILE, TOKEN, KeyLocation, StoreKind
 
 
 def group_items(items: Sequence[KeyItem], tokens: Sequence[TokenItem]) -> dict[StoreKind, list[KeyItem]]:
@@ -34,25 +28,23 @@ def open_store(
     ``near_keys`` has the locations of the items on whose tokens all keys are reported.
     """
     if kind is FILE:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.inspection import FileInspection
+        from ..files.inspection import FileInspection
 
         return FileInspection()
     if kind is TOKEN:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.inspection import TokenInspection
+        from ..tokens.inspection import TokenInspection
 
         return TokenInspection(context, tokens, near_keys)
     if kind is AGE:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age.inspection import AgeInspection
+        from ..age.inspection import AgeInspection
 
         return AgeInspection()
     return _open_registered_store(kind, context)
 
 
 def _open_registered_store(kind: StoreKind, context: StoreContext) -> InspectingStore:
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.rotating_stores import (
-        RotatingStoreInspection,
-    )
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore
+    from ..._inspection.rotating_stores import RotatingStoreInspection
+    from ..._rotation.store import RotatingStore
 
     store = registry.open_store(kind, context, (InspectingStore, RotatingStore), "inspected")
     if isinstance(store, InspectingStore):

@@ -5,27 +5,24 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import (
-    InstallingStore,
-    UnwrappingStore,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, FILE, TOKEN, StoreKind
+from ..._key_recovery.store import InstallingStore, UnwrappingStore
+from .. import registry
+from ..batches import StoreContext
+from ..location import AGE, FILE, TOKEN, StoreKind
 
 
 def open_store(kind: StoreKind, context: StoreContext) -> InstallingStore:
     """Import and open the store of one kind."""
     if kind is FILE:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.installation import FileTargets
+        from ..files.installation import FileTargets
 
         return FileTargets()
     if kind is AGE:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age.installation import IdentityTargets
+        from ..age.installation import IdentityTargets
 
         return IdentityTargets()
     if kind is TOKEN:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.installation import TokenTargets
+        from ..tokens.installation import TokenTargets
 
         return TokenTargets(context)
     store: InstallingStore = registry.open_store(kind, context, InstallingStore, "recovered")
@@ -35,7 +32,7 @@ def open_store(kind: StoreKind, context: StoreContext) -> InstallingStore:
 def open_destination(kind: StoreKind, context: StoreContext) -> UnwrappingStore | None:
     """Check that keys can be recovered into a store, and return it if it adds an ephemeral key to the request."""
     if kind is TOKEN:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.request_key import TargetToken
+        from ..tokens.request_key import TargetToken
 
         return TargetToken(context)
     if kind not in (FILE, AGE):

@@ -5,24 +5,24 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, FILE, TOKEN, StoreKind
+from ..._rotation.store import RotatingStore
+from .. import registry
+from ..batches import StoreContext
+from ..location import AGE, FILE, TOKEN, StoreKind
 
 
 def open_store(kind: StoreKind, context: StoreContext) -> RotatingStore:
     """Return the store of these items; raise KeyReferenceError if its keys cannot be rotated."""
     if kind is FILE:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.rotation import FileRotation
+        from ..files.rotation import FileRotation
 
         return FileRotation(context)
     if kind is TOKEN:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.rotation import TokenRotation
+        from ..tokens.rotation import TokenRotation
 
         return TokenRotation(context)
     if kind is AGE:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age.rotation import AgeRotation
+        from ..age.rotation import AgeRotation
 
         return AgeRotation(context)
     return registry.open_store(kind, context, RotatingStore, "rotated")

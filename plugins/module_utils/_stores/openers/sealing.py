@@ -5,24 +5,24 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import SealingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, FILE, TOKEN, StoreKind
+from ..._archiving.store import SealingStore
+from .. import registry
+from ..batches import StoreContext
+from ..location import AGE, FILE, TOKEN, StoreKind
 
 
 def open_store(kind: StoreKind, context: StoreContext, missing_ok: bool) -> SealingStore:
     """Import and open the store of one kind. With ``missing_ok``, a token need not be initialized yet."""
     if kind is FILE:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.sealing import KeyFiles
+        from ..files.sealing import KeyFiles
 
         return KeyFiles()
     if kind is AGE:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.age.sealing import IdentityFiles
+        from ..age.sealing import IdentityFiles
 
         return IdentityFiles(context)
     if kind is TOKEN:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.sealing import TokenKeys
+        from ..tokens.sealing import TokenKeys
 
         return TokenKeys(context, missing_ok)
     store: SealingStore = registry.open_store(kind, context, SealingStore, "archived")

@@ -7,20 +7,20 @@ from __future__ import annotations
 
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import ProvingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import registry
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import AGE, FILE, TOKEN, StoreKind
+from ..._certification.store import ProvingStore
+from .. import registry
+from ..batches import StoreContext
+from ..location import AGE, FILE, TOKEN, StoreKind
 
 
 def open_store(kind: StoreKind, context: StoreContext) -> ProvingStore:
     """Return the store of this kind; raise KeyReferenceError if its keys cannot be certified."""
     if kind in (FILE, AGE):  # an identity has no CSR, so its location is taken as a path
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.files.signing import FileKeys
+        from ..files.signing import FileKeys
 
         return FileKeys()
     if kind is TOKEN:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.signing import TokenKeys
+        from ..tokens.signing import TokenKeys
 
         return TokenKeys(context)
     return cast(ProvingStore, registry.open_store(kind, context, ProvingStore, "certified"))

@@ -21,26 +21,17 @@ import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import installed_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import identity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.agent_certificate import get_validity_time
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    build_predecessor_name,
-    build_successor_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
-    deviations,
-    importing,
-    key_pairs,
-    objects,
-    templates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import describe_write_error, token_errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from ..._certification import installed_certificates
+from ..._certification.store import WantedCertificate
+from ..._errors import FormatError, TokenError
+from ..._formats import times, x509_loading
+from ..._key_access.open_tokens import OpenToken
+from ..._keys import identity
+from ..._sealing.agent_certificate import get_validity_time
+from ..._tokens import deviations, importing, key_pairs, objects, templates
+from ..._tokens.library import describe_write_error, token_errors
+from ..._tokens.objects import TokenObject
+from ..location import build_predecessor_name, build_successor_name
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import Attribute, ObjectHandleInvalid, PKCS11Error

@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from contextlib import ExitStack
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.data_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card_logins
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
+from ..._errors import KeyReferenceError
+from ..._protocol.data_recovery import KeyItem
+from ..._tokens import card_logins
+from ..._tokens import uri as uris
 
 
 def load_keys(items: Mapping[str, KeyItem], lock_in: str | None, stack: ExitStack) -> list[tuple[Any, list[bytes]]]:

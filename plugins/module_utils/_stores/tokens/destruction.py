@@ -9,18 +9,15 @@ if a verified copy remains. Otherwise it stays with its public key. Other object
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import HalvesDiffer, KeyUnreadable, TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal, removal_reasons
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_removal import Permit
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
-    EarlierNote,
-    VerifiedDuplicate,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, objects, uri
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from ..._errors import HalvesDiffer, KeyUnreadable, TokenError
+from ..._key_access import key_removal, removal_reasons
+from ..._key_access.key_removal import Permit
+from ..._key_access.open_tokens import OpenToken
+from ..._key_access.removal_evidence import EarlierNote, VerifiedDuplicate
+from ..._keys import token_key_match
+from ..._tokens import key_pairs, objects, uri
+from ..._tokens.key_pairs import Pair
+from ..._tokens.objects import TokenObject
 
 
 def destroy_key(token: OpenToken, permit: Permit, pair: Pair) -> None:

@@ -14,18 +14,15 @@ import contextlib
 import os
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import TokenMisbehaved, UnsafeTokenRefused
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import ExistingKey, KeySpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.untested_keys import UntestedKeys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import generation_checks
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import (
-    get_options,
-    get_pair,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, probe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.final_draft import FinalDraft
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey
+from ..._errors import TokenMisbehaved, UnsafeTokenRefused
+from ..._generation.store import ExistingKey, KeySpec
+from ..._key_access.open_tokens import OpenToken
+from ..._key_access.untested_keys import UntestedKeys
+from ..._tokens import objects, probe
+from ..._tokens.final_draft import FinalDraft
+from ..._tokens.key_pairs import CardDraft, Draft, NewKey
+from . import generation_checks
+from .generation_options import get_options, get_pair
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import PKCS11Error

@@ -16,44 +16,21 @@ import os
 from collections.abc import Iterator, Sequence
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyExists,
-    KeyNotFound,
-    KeyopsError,
-    UnsafeTokenRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_options import ExportSpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import (
-    ExportFacts,
-    SourceKey,
-    get_recorded_facts,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._exports import ExportVersion
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    OpenToken,
-    OpenTokens,
-    RequestedKey,
-    key_in_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum, token_key_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import further_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.further_certificates import Completion
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
-    importing,
-    key_pairs,
-    leftovers,
-    objects,
-    probe,
-    probe_cache,
-    session,
-    templates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import token_errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrapping import NewKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import usages
+from ..._errors import KeyExists, KeyNotFound, KeyopsError, UnsafeTokenRefused
+from ..._export.export_options import ExportSpec
+from ..._export.export_sources import ExportFacts, SourceKey, get_recorded_facts
+from ..._exports import ExportVersion
+from ..._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
+from ..._keys import file as key_file
+from ..._keys import post_quantum, token_key_match
+from ..._model import PrivateKey
+from ..._tokens import importing, key_pairs, leftovers, objects, probe, probe_cache, session, templates
+from ..._tokens import uri as uris
+from ..._tokens.library import token_errors
+from ..._tokens.unwrapping import NewKey
+from ..._usage import usages
+from . import further_certificates
+from .further_certificates import Completion
 
 
 class _RecordedFacts(TypedDict, total=False):

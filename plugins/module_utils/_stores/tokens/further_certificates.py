@@ -12,11 +12,11 @@ from __future__ import annotations
 import hashlib
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._delivery import key_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, TokenError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._export.export_sources import SourceKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates
+from ..._delivery import key_certificates
+from ..._errors import FormatError, TokenError
+from ..._export.export_sources import SourceKey
+from ..._key_access.open_tokens import OpenToken
+from . import certificates
 
 
 @dataclass(frozen=True)

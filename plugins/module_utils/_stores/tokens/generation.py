@@ -27,44 +27,35 @@ from collections.abc import Hashable, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyExists,
-    OptionError,
-    TokenAmbiguous,
-    TokenError,
-    UnsafeTokenRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
-    AppliedDecision,
-    ExistingKey,
-    GeneratingStore,
-    KeySpec,
-    PlannedAction,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_removal
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    OpenToken,
-    OpenTokens,
-    RequestedKey,
-    key_in_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import OperatorRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_reasons import Reason
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.untested_keys import UntestedKeys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import signing_proof
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
+from ... import _receipts
+from ..._algorithms import NONSIGNING
+from ..._archiving import presealed_keys
+from ..._certification import certificate_files
+from ..._certification.store import WantedCertificate
+from ..._errors import KeyExists, OptionError, TokenAmbiguous, TokenError, UnsafeTokenRefused
+from ..._fs import safe_files
+from ..._generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
+from ..._key_access import key_removal
+from ..._key_access.key_files import choose_lock_directory
+from ..._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
+from ..._key_access.removal_evidence import OperatorRequest
+from ..._key_access.removal_reasons import Reason
+from ..._key_access.untested_keys import UntestedKeys
+from ..._keys import token_facts, token_key_match
+from ..._protocol.csr_content import RequestOptions
+from ..._protocol.private_key import KeyItem
+from ..._remedies import offer
+from ..._statements import signing_proof
+from ..._tokens import card, key_pairs, leftovers, probe
+from ..._tokens import library as libraries
+from ..._tokens import uri as uris
+from ..._tokens.key_pairs import CardDraft, Draft, NewKey, Pair
+from ..._tokens.library import TokenFacts
+from ..._tokens.objects import UNFINISHED, TokenObject
+from ..._tokens.probe_cache import read_findings
+from ..._tokens.wrapping import Wrapper
+from ..batches import StoreContext
+from . import (
     certificates,
     destruction,
     drafting,
@@ -75,20 +66,9 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens im
     shared_csrs,
     vendor_backup,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import (
-    get_options,
-    get_pair,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.memory_draft import MemoryDraft
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import StoredCsrs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, key_pairs, leftovers, probe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import CardDraft, Draft, NewKey, Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import UNFINISHED, TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.probe_cache import read_findings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapper
+from .generation_options import get_options, get_pair
+from .memory_draft import MemoryDraft
+from .stored_csrs import StoredCsrs
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import PKCS11Error

@@ -8,39 +8,19 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyExists,
-    NotArchivedRefused,
-    NotWrappable,
-    OptionError,
-    TokenError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import (
-    ExistingKey,
-    KeySpec,
-    PlannedAction,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken, key_in_errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import vendor_backup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import (
-    get_options,
-    get_pair,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
-    deviations,
-    key_pairs,
-    objects,
-    probe,
-    renaming,
-    templates,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from ..._algorithms import NONSIGNING
+from ..._errors import KeyExists, NotArchivedRefused, NotWrappable, OptionError, TokenError
+from ..._generation.store import ExistingKey, KeySpec, PlannedAction
+from ..._key_access.open_tokens import OpenToken, key_in_errors
+from ..._keys import token_key_match
+from ..._remedies import offer
+from ..._tokens import deviations, key_pairs, objects, probe, renaming, templates
+from ..._tokens import library as libraries
+from ..._tokens.key_pairs import Pair
+from ..._tokens.objects import TokenObject
+from ..location import KeyLocation
+from . import vendor_backup
+from .generation_options import get_options, get_pair
 
 #: The number of attempts to list a token's private keys.
 _MAX_ATTEMPTS = 5

@@ -8,16 +8,16 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import DEFAULT_BY_USAGE, NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import ExistingKey, KeySpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import RequestOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import check_csr_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import probe, session
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+from ..._algorithms import DEFAULT_BY_USAGE, NONSIGNING
+from ..._errors import OptionError
+from ..._generation.store import ExistingKey, KeySpec
+from ..._keys import post_quantum
+from ..._protocol.csr_content import RequestOptions
+from ..._protocol.private_key import KeyItem
+from ..._tokens import probe, session
+from ..._tokens.key_pairs import Pair
+from ..._tokens.uri import TokenUri
+from .stored_csrs import check_csr_options
 
 
 @dataclass(frozen=True)

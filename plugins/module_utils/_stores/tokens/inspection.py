@@ -15,43 +15,20 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyopsError,
-    KeyUnreadable,
-    OptionError,
-    TokenAmbiguous,
-    TokenError,
-    WrongPin,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection import kept_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._inspection.store import (
-    InspectedKey,
-    InspectingStore,
-    Inspection,
-    KeptKey,
-    build_found_item,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import (
-    lock_for_logins,
-    read_token,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.private_key_info import (
-    KeyItem,
-    TokenItem,
-    TokenRow,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import TOKEN, remove_rotation_suffix
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.token_reading import (
-    TokenContents,
-    TokenReader,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import leftovers, session, uri
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
+from ..._errors import KeyopsError, KeyUnreadable, OptionError, TokenAmbiguous, TokenError, WrongPin
+from ..._inspection import kept_keys
+from ..._inspection.store import InspectedKey, InspectingStore, Inspection, KeptKey, build_found_item
+from ..._key_access.token_items import lock_for_logins, read_token
+from ..._keys import token_facts
+from ..._protocol.private_key_info import KeyItem, TokenItem, TokenRow
+from ..._rotation import rotation_files
+from ..._tokens import leftovers, session, uri
+from ..._tokens.objects import TokenObject
+from ..._tokens.uri import TokenUri
+from ..._usage import untrusted_files
+from ..batches import StoreContext
+from ..location import TOKEN, remove_rotation_suffix
+from .token_reading import TokenContents, TokenReader
 
 
 @dataclass(frozen=True)

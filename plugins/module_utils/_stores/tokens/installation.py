@@ -23,9 +23,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
+from ..._archiving import presealed_keys
+from ..._certification.store import WantedCertificate
+from ..._errors import (
     AlgorithmError,
     FormatError,
     KeyExists,
@@ -37,50 +37,29 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     WrongKeyRecovered,
     record_missing_library,
 )
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    OpenToken,
-    OpenTokens,
-    RequestedKey,
-    key_in_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery import in_memory_recovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_recovery.store import InstallingStore, KeyToInstall
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
-    identity,
-    possession,
-    post_quantum,
-    token_key_match,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.approvals import KeysRequest, TokenItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_recovery import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.approved_keys import (
-    RecoveredKey,
-    WrappedRecoveredKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery.pending_requests import PendingRecovery
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import wrapped_key_open
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import RecoveryRequest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates, memory_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
-    card,
-    key_pairs,
-    leftovers,
-    objects,
-    probe,
-    session,
-    unwrapping,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrapping import Envelope, NewKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+from ..._formats import times
+from ..._formats.record import Record
+from ..._key_access.key_files import choose_lock_directory
+from ..._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
+from ..._key_recovery import in_memory_recovery
+from ..._key_recovery.store import InstallingStore, KeyToInstall
+from ..._keys import file as key_file
+from ..._keys import identity, possession, post_quantum, token_key_match
+from ..._model import PrivateKey
+from ..._protocol.approvals import KeysRequest, TokenItem
+from ..._protocol.key_recovery import KeyItem
+from ..._recovery.approved_keys import RecoveredKey, WrappedRecoveredKey
+from ..._recovery.pending_requests import PendingRecovery
+from ..._remedies import offer
+from ..._sealing import wrapped_key_open
+from ..._statements.request_statement import RecoveryRequest
+from ..._tokens import card, key_pairs, leftovers, objects, probe, session, unwrapping
+from ..._tokens import uri as uris
+from ..._tokens.objects import TokenObject
+from ..._tokens.unwrapping import Envelope, NewKey
+from ..._tokens.uri import TokenUri
+from ..batches import StoreContext
+from . import certificates, memory_keys
 
 try:
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat

@@ -9,18 +9,13 @@ successor, which may be activated or discarded.
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyExists
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import replaced_keys, rotation_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    TOKEN,
-    build_predecessor_name,
-    build_successor_name,
-    normalize,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects
+from ..._certification import certificate_files
+from ..._errors import KeyExists
+from ..._key_access.open_tokens import OpenToken
+from ..._remedies import offer
+from ..._rotation import replaced_keys, rotation_files
+from ..._tokens import objects
+from ..location import TOKEN, build_predecessor_name, build_successor_name, normalize
 
 
 def refuse_vacated_label(token: OpenToken, location: str, state_dir: str) -> None:

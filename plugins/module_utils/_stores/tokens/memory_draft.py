@@ -7,22 +7,19 @@ from __future__ import annotations
 
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import KeySpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.generate import generate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import memory_keys, shared_csrs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import get_options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import (
-    StoredCsrs,
-    build_csr_content,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrapping import NewKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+from ..._archiving import presealed_keys
+from ..._errors import OptionError
+from ..._generation.store import KeySpec
+from ..._key_access.open_tokens import OpenToken
+from ..._keys import file as key_file
+from ..._keys.generate import generate
+from ..._protocol.common import Presealing
+from ..._tokens.key_pairs import Pair
+from ..._tokens.unwrapping import NewKey
+from ..._usage import csr_profiles
+from . import memory_keys, shared_csrs
+from .generation_options import get_options
+from .stored_csrs import StoredCsrs, build_csr_content
 
 
 def is_needed(token: OpenToken, spec: KeySpec) -> bool:

@@ -15,19 +15,19 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import AlgorithmError, KeyopsError, NotWrappable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import PrivateKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Presealing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import seal_key
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import parse_groups
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import imported_keys, importing, leftovers
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.unwrapping import NewKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapper
+from ..._archiving import presealed_keys
+from ..._errors import AlgorithmError, KeyopsError, NotWrappable
+from ..._formats import times
+from ..._key_access.open_tokens import OpenToken
+from ..._keys import token_key_match
+from ..._model import PrivateKey
+from ..._protocol.common import Presealing
+from ..._sealing import seal_key
+from ..._sealing.groups import parse_groups
+from ..._tokens import imported_keys, importing, leftovers
+from ..._tokens.key_pairs import Pair
+from ..._tokens.unwrapping import NewKey
+from ..._tokens.wrapping import Wrapper
 
 
 def can_wrap(token: OpenToken) -> bool:

@@ -10,14 +10,14 @@ keys. Nothing attests that the key is in a token: agents who need certainty chec
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import NotWrappable, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import key_in_errors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.request_statement import NO_UNWRAPPING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import memory_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.installation import open_target_tokens
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, unwrapping
+from ..._errors import NotWrappable, OptionError
+from ..._formats import times
+from ..._key_access.open_tokens import key_in_errors
+from ..._statements.request_statement import NO_UNWRAPPING
+from ..._tokens import objects, unwrapping
+from ..batches import StoreContext
+from . import memory_keys
+from .installation import open_target_tokens
 
 
 class TargetToken:

@@ -25,62 +25,27 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import certificate_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import WantedCertificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyExists,
-    KeyNotFound,
-    OptionError,
-    RotationRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import (
-    key_removal,
-    removal_reasons,
-    untested_keys,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    OpenToken,
-    OpenTokens,
-    RequestedKey,
-    key_in_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.removal_evidence import (
-    OperatorRequest,
-    ProvenSuccessor,
-    RemovalEvidence,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_facts, token_key_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import KeyItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation import predecessors
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.store import RotatingStore, Rotation, StoredKey
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    TOKEN,
-    build_predecessor_name,
-    build_successor_name,
-    normalize,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import (
-    certificates,
-    destruction,
-    label_checks,
-    memory_keys,
-    switch_notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import (
-    key_pairs,
-    leftovers,
-    renaming,
-    session,
-    uri,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Pair
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from ..._algorithms import NONSIGNING
+from ..._certification import certificate_files
+from ..._certification.store import WantedCertificate
+from ..._errors import KeyExists, KeyNotFound, OptionError, RotationRefused
+from ..._key_access import key_removal, removal_reasons, untested_keys
+from ..._key_access.key_files import choose_lock_directory
+from ..._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey, key_in_errors
+from ..._key_access.removal_evidence import OperatorRequest, ProvenSuccessor, RemovalEvidence
+from ..._keys import token_facts, token_key_match
+from ..._protocol.key_rotation import KeyItem
+from ..._remedies import offer
+from ..._rotation import predecessors
+from ..._rotation.rotation_files import PendingSwitch
+from ..._rotation.store import RotatingStore, Rotation, StoredKey
+from ..._tokens import key_pairs, leftovers, renaming, session, uri
+from ..._tokens import uri as uris
+from ..._tokens.key_pairs import Pair
+from ..._tokens.objects import TokenObject
+from ..batches import StoreContext
+from ..location import TOKEN, build_predecessor_name, build_successor_name, normalize
+from . import certificates, destruction, label_checks, memory_keys, switch_notes
 
 _DECRYPTION_ATTRIBUTES = ("decrypt", "unwrap", "derive")
 

@@ -19,60 +19,32 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _receipts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving import presealed_keys
-from ansible_collections.keyops.lifecycle.plugins.module_utils._archiving.store import SealingJob, SealingStore
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyNotFound,
-    NotWrappable,
-    OptionError,
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import token_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    OpenToken,
-    OpenTokens,
-    RequestedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
-    possession,
-    token_facts,
-    token_key_match,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_archive import (
-    KeyItem,
-    PresealedFacts,
-    RelayedKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import cms_parts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.groups import require_wrapping_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.seal_key import (
-    encode_sealed_key,
-    seal_token_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.sealed_keys import RecoveryGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_key import (
-    TokenKey,
-    WrappedKey,
-    build_mac_input,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    TOKEN,
-    KeyLocation,
-    build_predecessor_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, imported_keys, session
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.wrapping import Wrapped, Wrapper
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import untrusted_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.directory_certificates import Findings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from ... import _receipts
+from ..._archiving import presealed_keys
+from ..._archiving.store import SealingJob, SealingStore
+from ..._errors import KeyNotFound, NotWrappable, OptionError, StateError
+from ..._formats import canonical
+from ..._key_access import token_certificates
+from ..._key_access.key_files import choose_lock_directory
+from ..._key_access.open_tokens import OpenToken, OpenTokens, RequestedKey
+from ..._keys import possession, token_facts, token_key_match
+from ..._model import KeyFacts
+from ..._protocol.key_archive import KeyItem, PresealedFacts, RelayedKey
+from ..._remedies import offer
+from ..._sealing import cms_parts
+from ..._sealing.groups import require_wrapping_certificates
+from ..._sealing.seal_key import encode_sealed_key, seal_token_key
+from ..._sealing.sealed_keys import RecoveryGroup
+from ..._sealing.wrapped_key import TokenKey, WrappedKey, build_mac_input
+from ..._tokens import card, imported_keys, session
+from ..._tokens import uri as uris
+from ..._tokens.objects import TokenObject
+from ..._tokens.wrapping import Wrapped, Wrapper
+from ..._usage import untrusted_files
+from ..._usage.directory_certificates import Findings
+from ..._usage.key_evidence import CertificateFacts
+from ..batches import StoreContext
+from ..location import TOKEN, KeyLocation, build_predecessor_name
 
 
 @dataclass(frozen=True)

@@ -11,11 +11,11 @@ from __future__ import annotations
 
 import contextlib
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs, library, objects
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles
+from ..._errors import FormatError
+from ..._key_access.open_tokens import OpenToken
+from ..._tokens import key_pairs, library, objects
+from ..._tokens.objects import TokenObject
+from ..._usage import csr_profiles
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import Attribute, ObjectClass

@@ -14,45 +14,22 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification.store import (
-    ProvingKey,
-    ProvingStore,
-    WantedCertificate,
-    explain_missing_key,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    OptionError,
-    StateError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.key_files import choose_lock_directory
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import (
-    OpenTokens,
-    RequestedKey,
-    key_in_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import (
-    identity,
-    possession,
-    token_facts,
-    token_key_match,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.challenge import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr import KeyAccess
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import ContentOptions
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.batches import StoreContext
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens import certificates, shared_csrs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.stored_csrs import StoredCsrs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import card, session, signing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import uri as uris
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import (
-    csr_profiles,
-    external_csr,
-    unsigned_csr,
-    usages,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.possession_statement import Signer
+from ..._certification.store import ProvingKey, ProvingStore, WantedCertificate, explain_missing_key
+from ..._errors import OptionError, StateError, record_missing_library
+from ..._key_access.key_files import choose_lock_directory
+from ..._key_access.open_tokens import OpenTokens, RequestedKey, key_in_errors
+from ..._keys import identity, possession, token_facts, token_key_match
+from ..._protocol.challenge import Challenge
+from ..._protocol.csr import KeyAccess
+from ..._protocol.csr_content import ContentOptions
+from ..._tokens import card, session, signing
+from ..._tokens import uri as uris
+from ..._tokens.objects import TokenObject
+from ..._usage import csr_profiles, external_csr, unsigned_csr, usages
+from ..._usage.possession_statement import Signer
+from ..batches import StoreContext
+from . import certificates, shared_csrs
+from .stored_csrs import StoredCsrs
 
 try:
     from cryptography.hazmat.primitives import serialization

@@ -12,17 +12,14 @@ from __future__ import annotations
 
 import os
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING, cannot_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import read_algorithm_name
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.csr_content import (
-    PartialContentOptions,
-    RequestOptions,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import signing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.key_pairs import Draft
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import csr_profiles, external_csr
+from ..._algorithms import NONSIGNING, cannot_sign
+from ..._errors import OptionError
+from ..._fs import safe_files
+from ..._keys.identity import read_algorithm_name
+from ..._protocol.csr_content import PartialContentOptions, RequestOptions
+from ..._tokens import signing
+from ..._tokens.key_pairs import Draft
+from ..._usage import csr_profiles, external_csr
 
 #: Even a CSR with thousands of names is smaller.
 _MAX_CSR_SIZE = 1024 * 1024

@@ -12,10 +12,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._rotation.rotation_files import PendingSwitch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import key_pairs
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
+from ..._key_access.open_tokens import OpenToken
+from ..._rotation.rotation_files import PendingSwitch
+from ..._tokens import key_pairs
+from ..._tokens.objects import TokenObject
 
 with contextlib.suppress(ImportError):  # opening a token reports a missing library first
     from pkcs11 import Attribute, ObjectClass, PKCS11Error

@@ -12,17 +12,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyReferenceError, WrongPin
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.hsm_token import Contents
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    TOKEN,
-    build_predecessor_name,
-    build_successor_name,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, session, uri
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
+from ..._errors import KeyReferenceError, WrongPin
+from ..._protocol.hsm_token import Contents
+from ..._tokens import objects, session, uri
+from ..._tokens.library import TokenFacts
+from ..._tokens.objects import TokenObject
+from ..._tokens.uri import TokenUri
+from ..location import TOKEN, build_predecessor_name, build_successor_name
 
 
 def inspect(token_uri: str, facts: TokenFacts, token: Any, pins: Sequence[str], protected: Sequence[str]) -> Contents:

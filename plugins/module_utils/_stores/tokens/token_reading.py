@@ -8,16 +8,16 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import WrongPin
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import token_certificates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.token_items import TOKEN_PARTS
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import token_key_match
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import library as libraries
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens import objects, session
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.library import TokenFacts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.objects import TokenObject
-from ansible_collections.keyops.lifecycle.plugins.module_utils._tokens.uri import TokenUri
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
+from ..._errors import WrongPin
+from ..._key_access import token_certificates
+from ..._key_access.token_items import TOKEN_PARTS
+from ..._keys import token_key_match
+from ..._tokens import library as libraries
+from ..._tokens import objects, session
+from ..._tokens.library import TokenFacts
+from ..._tokens.objects import TokenObject
+from ..._tokens.uri import TokenUri
+from ..._usage.key_evidence import CertificateFacts
 
 
 @dataclass(frozen=True)

@@ -9,12 +9,9 @@ The controller passes the option ``extractable`` for such a key only if the poli
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._generation.store import ExistingKey, KeySpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access.open_tokens import OpenToken
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.tokens.generation_options import (
-    get_options,
-    get_pair,
-)
+from ..._generation.store import ExistingKey, KeySpec
+from ..._key_access.open_tokens import OpenToken
+from .generation_options import get_options, get_pair
 
 #: The two settings that an extractable CA key needs.
 SETTINGS = "extractable: true in its item and usages.certificate_signing.extractable: allowed in the policy"

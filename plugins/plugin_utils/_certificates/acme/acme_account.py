@@ -16,19 +16,11 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_account_key
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
-    LIBRARY_MISSING,
-    AcmeConnection,
-    AcmeResponse,
-)
+from ....module_utils._errors import FormatError, KeyopsError, OptionError
+from ....module_utils._formats.names import escape_controls
+from ....module_utils._protocol.issuer_types import AcmeSettings
+from . import acme_account_key
+from .acme_connection import LIBRARY_MISSING, AcmeConnection, AcmeResponse
 
 try:
     import josepy

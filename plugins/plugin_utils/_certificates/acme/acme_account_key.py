@@ -12,15 +12,10 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileMissing,
-    KeyNotFound,
-    KeyUnreadable,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
+from ....module_utils._algorithms import NONSIGNING
+from ....module_utils._errors import FileMissing, KeyNotFound, KeyUnreadable, OptionError
+from ....module_utils._key_access import key_files
+from ....module_utils._stores.location import KeyLocation
 
 try:
     import josepy

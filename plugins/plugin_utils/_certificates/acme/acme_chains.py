@@ -9,16 +9,12 @@ point, so a problem with another chain is only a warning.
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import Account
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import AcmeResponse
+from ....module_utils._errors import FormatError, KeyopsError, record_missing_library
+from ....module_utils._formats import x509_loading
+from ....module_utils._formats.names import escape_controls
+from ....module_utils._keys import pem
+from .acme_account import Account
+from .acme_connection import AcmeResponse
 
 try:
     from cryptography import x509

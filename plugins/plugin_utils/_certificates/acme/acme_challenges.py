@@ -16,17 +16,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, IssuerRefused, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import Challenge
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
-    Account,
-    encode_base64url,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
-    describe_problem,
-)
+from ....module_utils._errors import FormatError, IssuerRefused, OptionError
+from ....module_utils._formats.names import escape_controls
+from ....module_utils._protocol.acme_order import Challenge
+from ....module_utils._protocol.issuer_types import AcmeSettings
+from .acme_account import Account, encode_base64url
+from .acme_connection import describe_problem
 
 _TOKEN = re.compile(r"[A-Za-z0-9_-]{22,200}")
 _REMEDIES = {

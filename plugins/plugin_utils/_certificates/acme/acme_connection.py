@@ -28,16 +28,10 @@ from typing import Any
 from urllib.parse import urlsplit
 from urllib.request import getproxies_environment
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    IssuerRefused,
-    IssuerUnavailable,
-    KeyopsError,
-    OptionError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import is_loopback
+from ....module_utils._errors import FormatError, IssuerRefused, IssuerUnavailable, KeyopsError, OptionError
+from ....module_utils._formats import times
+from ....module_utils._formats.names import escape_controls
+from ..._vault.servers.server_options import is_loopback
 
 try:
     import requests

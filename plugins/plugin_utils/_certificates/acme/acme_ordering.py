@@ -16,22 +16,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    IssuerRefused,
-    OptionError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
-    MIN_POLL_DELAY,
-    Account,
-    encode_base64url,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
-    AcmeResponse,
-    describe_problem,
-)
+from ....module_utils._errors import IssuerRefused, OptionError, record_missing_library
+from ....module_utils._formats.names import escape_controls
+from ....module_utils._usage import certificate_reading
+from .acme_account import MIN_POLL_DELAY, Account, encode_base64url
+from .acme_connection import AcmeResponse, describe_problem
 
 try:
     from cryptography import x509

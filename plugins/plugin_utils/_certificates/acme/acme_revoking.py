@@ -16,23 +16,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    KeyopsError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import renewal_information
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
-    Account,
-    encode_base64url,
-    open_account,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
+from ....module_utils._errors import FormatError, KeyopsError, record_missing_library
+from ....module_utils._formats import x509_loading
+from ....module_utils._protocol.common import TaskResult
+from ....module_utils._protocol.issuer_types import AcmeSettings
+from ..._ansible.host_reply import add_warnings
+from .. import revocation_outcomes
+from ..revocation_outcomes import Outcome
+from . import renewal_information
+from .acme_account import Account, encode_base64url, open_account
 
 try:
     from cryptography import x509

@@ -12,23 +12,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, KeyopsError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import join_first
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem, Row
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import add_warnings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import (
-    acme_chains,
-    acme_challenges,
-    acme_ordering,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import (
-    Account,
-    open_account,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import RetryLater
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.order_delays import OrderDelays
+from ....module_utils._errors import IssuerRefused, KeyopsError, OptionError
+from ....module_utils._formats.names import join_first
+from ....module_utils._protocol.acme_order import OrderItem, Row
+from ....module_utils._protocol.common import TaskResult
+from ....module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
+from ..._ansible.host_reply import add_warnings
+from . import acme_chains, acme_challenges, acme_ordering
+from .acme_account import Account, open_account
+from .acme_connection import RetryLater
+from .order_delays import OrderDelays
 
 _ItemT = TypeVar("_ItemT")
 _RowT = TypeVar("_RowT", Row, IssuedRow)

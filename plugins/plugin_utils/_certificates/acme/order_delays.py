@@ -15,16 +15,13 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileError, FormatError, IssuerUnavailable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs.draft_files import NewFile
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
-    MAX_RETRY_DELAY,
-    RetryLater,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import known_heads
+from ....module_utils._errors import FileError, FormatError, IssuerUnavailable
+from ....module_utils._formats import canonical, times
+from ....module_utils._formats.names import escape_controls
+from ....module_utils._fs import safe_files
+from ....module_utils._fs.draft_files import NewFile
+from ..._log import known_heads
+from .acme_connection import MAX_RETRY_DELAY, RetryLater
 
 _FORMAT = "keyops-acme-delay/1"
 _MEMBERS = {"directory": str, "names": list, "until": str, "problem": str, "renewals": bool}

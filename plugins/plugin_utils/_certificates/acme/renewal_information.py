@@ -17,19 +17,11 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import TypedDict
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    IssuerUnavailable,
-    KeyopsError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_rotation import InspectionRow, KeyItem
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_account import encode_base64url
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme.acme_connection import (
-    AcmeConnection,
-    AcmeResponse,
-)
+from ....module_utils._errors import FormatError, IssuerUnavailable, KeyopsError, record_missing_library
+from ....module_utils._formats import times, x509_loading
+from ....module_utils._protocol.key_rotation import InspectionRow, KeyItem
+from .acme_account import encode_base64url
+from .acme_connection import AcmeConnection, AcmeResponse
 
 try:
     from cryptography import x509

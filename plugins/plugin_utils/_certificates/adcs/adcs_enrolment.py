@@ -14,25 +14,18 @@ import contextlib
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    IssuerRefused,
-    IssuerUnavailable,
-    KeyopsError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import reported_chains
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import certsrv_pages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.adcs_settings import AdcsSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.certsrv_client import CertsrvClient
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.certsrv_pages import (
-    Disposition,
-    State,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import Order
+from ....module_utils._ca import ca_replies
+from ....module_utils._errors import IssuerRefused, IssuerUnavailable, KeyopsError
+from ....module_utils._keys import pem
+from ....module_utils._protocol.common import TaskResult
+from ....module_utils._protocol.issuer_types import IssuedRow
+from ....module_utils._usage.key_evidence import CertificateFacts
+from .. import reported_chains
+from ..issuer_kinds.issuer import Order
+from . import certsrv_pages
+from .adcs_settings import AdcsSettings
+from .certsrv_client import CertsrvClient
+from .certsrv_pages import Disposition, State
 
 #: By status code, which is the same in every language, what a denial means.
 _EXPLANATIONS = {

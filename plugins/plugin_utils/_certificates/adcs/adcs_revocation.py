@@ -13,14 +13,14 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Sequence
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.adcs_settings import AdcsSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.certsrv_client import CertsrvClient
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
+from ....module_utils._errors import KeyopsError, record_missing_library
+from ....module_utils._formats import x509_loading
+from ....module_utils._keys import certificate_signature
+from ....module_utils._protocol.common import TaskResult
+from .. import revocation_outcomes
+from ..revocation_outcomes import Outcome
+from .adcs_settings import AdcsSettings
+from .certsrv_client import CertsrvClient
 
 try:
     from cryptography import x509

@@ -13,9 +13,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import MissingLibrary, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
+from ....module_utils._errors import MissingLibrary, OptionError
+from ....module_utils._protocol.common import ArgumentSpec
+from ....module_utils._remedies import offer
 
 OPTIONS: ArgumentSpec = {
     "url": {"type": "str", "required": True},

@@ -16,21 +16,16 @@ from typing import Any
 from urllib.parse import urlsplit
 from urllib.request import getproxies_environment
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_replies
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    IssuerRefused,
-    IssuerUnavailable,
-    MissingLibrary,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.key_evidence import CertificateFacts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import certsrv_pages
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.adcs_settings import AdcsSettings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.certsrv_pages import Disposition
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.password_login import PasswordLogin
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import is_loopback
+from ....module_utils._ca import ca_replies
+from ....module_utils._errors import IssuerRefused, IssuerUnavailable, MissingLibrary, record_missing_library
+from ....module_utils._formats.names import escape_controls
+from ....module_utils._remedies import offer
+from ....module_utils._usage.key_evidence import CertificateFacts
+from ..._vault.servers.server_options import is_loopback
+from . import certsrv_pages
+from .adcs_settings import AdcsSettings
+from .certsrv_pages import Disposition
+from .password_login import PasswordLogin
 
 try:
     import requests

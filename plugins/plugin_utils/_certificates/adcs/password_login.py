@@ -13,11 +13,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, IssuerUnavailable
-from ansible_collections.keyops.lifecycle.plugins.module_utils._logins import compute_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs.adcs_settings import AdcsSettings
+from ....module_utils._errors import IssuerRefused, IssuerUnavailable
+from ....module_utils._logins import compute_digest
+from ....module_utils._remedies import offer
+from ..._ansible import run_logins
+from .adcs_settings import AdcsSettings
 
 if TYPE_CHECKING:
     import requests

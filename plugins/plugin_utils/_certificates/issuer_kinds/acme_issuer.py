@@ -14,26 +14,17 @@ import os
 from collections.abc import Sequence
 from typing import Any, ClassVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import ML_DSA, NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import acme_order
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
-    PUBLISH,
-    WITHDRAW,
-    ChallengeRequest,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import HostFailed
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, task_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import issuer_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    CheckContext,
-    Issuer,
-    IssuerContext,
-    SubjectKey,
-)
+from ....module_utils import _options
+from ....module_utils._algorithms import ML_DSA, NONSIGNING
+from ....module_utils._errors import OptionError
+from ....module_utils._protocol import acme_order
+from ....module_utils._protocol.common import ArgumentSpec, TaskResult
+from ....module_utils._protocol.issuer_types import AcmeSettings, IssuedRow
+from ....module_utils._protocol.key_certificate import PUBLISH, WITHDRAW, ChallengeRequest
+from ..._ansible.host_reply import HostFailed
+from .. import issuer_settings, task_files
+from . import issuer_keys
+from .issuer import CheckContext, Issuer, IssuerContext, SubjectKey
 
 _ACME_ALGORITHMS = ("rsa-", "ec-p256", "ec-p384", "ec-p521")
 
@@ -62,7 +53,7 @@ class AcmeIssuer(Issuer):
         if _has_plausible_settings(acme) and _has_plausible_account_key(acme, context.decrypt):
             return
 
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_account
+        from ..acme import acme_account
 
         with acme_account.open_account(acme):
             pass  # opening the account validates it, without contacting the server
@@ -73,7 +64,7 @@ class AcmeIssuer(Issuer):
         return super().explain_unsupported_key(key)
 
     def issue(self, orders: Sequence[acme_order.OrderItem], context: IssuerContext) -> TaskResult:
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_steps
+        from ..acme import acme_steps
 
         acme = self._read_settings(context)
         order_result = acme_steps.create_orders(acme, orders)
@@ -99,7 +90,7 @@ class AcmeIssuer(Issuer):
                 _withdraw_challenges(relay, context)
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.acme import acme_revoking
+        from ..acme import acme_revoking
 
         return acme_revoking.revoke(self._read_settings(context), certificates, reason, context.check_mode)
 

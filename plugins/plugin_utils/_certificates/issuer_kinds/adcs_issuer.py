@@ -12,15 +12,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, reported_chains
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import adcs_settings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    CheckContext,
-    Issuer,
-    IssuerContext,
-    Order,
-)
+from ....module_utils._protocol.common import ArgumentSpec, TaskResult
+from .. import issuer_settings, reported_chains
+from ..adcs import adcs_settings
+from .issuer import CheckContext, Issuer, IssuerContext, Order
 
 
 class AdcsIssuer(Issuer):
@@ -47,7 +42,7 @@ class AdcsIssuer(Issuer):
         settings = adcs_settings.read(context.read_options(self.options, dict(self.settings)))
         adcs_settings.check_template(settings.template)
 
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import adcs_enrolment
+        from ..adcs import adcs_enrolment
 
         return adcs_enrolment.enrol(settings, orders)
 
@@ -59,6 +54,6 @@ class AdcsIssuer(Issuer):
         given = issuer_settings.select(self.settings, self.options)
         settings = adcs_settings.read(context.read_options(self.options, {**given, "template": ""}))
 
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.adcs import adcs_revocation
+        from ..adcs import adcs_revocation
 
         return adcs_revocation.report_commands(settings, certificates, reason)

@@ -8,25 +8,17 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
-    CertificateAuthority,
-    compute_validity,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FileMissing,
-    KeyNotFound,
-    KeyopsError,
-    WrongPassphrase,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import key_file_facts
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_storage import UNKNOWN_FILE
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import CaKeyFacts, Options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import absent_cas, issuer_settings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import issuer_keys
+from ....module_utils._ca import ca_settings
+from ....module_utils._ca.authority import CertificateAuthority, compute_validity
+from ....module_utils._ca.ca_records import Records
+from ....module_utils._errors import FileMissing, KeyNotFound, KeyopsError, WrongPassphrase
+from ....module_utils._key_access import key_file_facts
+from ....module_utils._protocol.key_storage import UNKNOWN_FILE
+from ....module_utils._protocol.signed_certificates import CaKeyFacts, Options
+from ....module_utils._remedies import offer
+from ....module_utils._stores.location import KeyLocation
+from .. import absent_cas, issuer_settings
+from . import issuer_keys
 
 
 def check_ca(params: Options, is_on_controller: bool, decrypt: bool) -> CertificateAuthority | None:
@@ -55,7 +47,7 @@ def _check_ca_key(params: Options, ca: CertificateAuthority, decrypt: bool) -> N
             return
 
     # Not at the top: only a key that looks wrong needs it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._key_access import personal_keys
+    from ....module_utils._key_access import personal_keys
 
     with personal_keys.open_keys(params, ["key"]) as (key,):
         ca.check_key(key)
@@ -80,7 +72,7 @@ def check_key_policy(params: Options, is_on_controller: bool, policy: object, is
     Of a key on another host, only its location is known here. signed_certificates checks the rest there.
     """
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import ca_key_policy
+    from ..._policy import ca_key_policy
 
     facts = CaKeyFacts(algorithm=None, file=UNKNOWN_FILE)
     if is_on_controller:
@@ -91,11 +83,7 @@ def check_key_policy(params: Options, is_on_controller: bool, policy: object, is
 def check_validity_limit(days: int, ca: CertificateAuthority | None, usage: str, policy: object, kind: str) -> None:
     """Raise PolicyRefused if the policy would refuse a certificate that is issued now for ``days`` days."""
     # Not at the top: it costs about 50 ms per run, and a play without a policy does not need it.
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy import (
-        policy_enforcement,
-        policy_evaluation,
-        policy_loading,
-    )
+    from ..._policy import policy_enforcement, policy_evaluation, policy_loading
 
     not_before, not_after = compute_validity(days, ca)
     rules = policy_loading.load_policy(policy)

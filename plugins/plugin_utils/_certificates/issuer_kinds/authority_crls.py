@@ -11,31 +11,20 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import (
-    ca_settings,
-    crl_dates,
-    former_keys,
-    shared_revocations,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import (
-    CertificateAuthority,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    KeyopsError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_directories
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import (
-    revoked_certificates as revocation_protocol,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.signed_certificates import Options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, revocation_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import CrlContext
+from ....module_utils._ca import ca_settings, crl_dates, former_keys, shared_revocations
+from ....module_utils._ca.authority import CertificateAuthority
+from ....module_utils._ca.ca_records import Records
+from ....module_utils._errors import KeyopsError
+from ....module_utils._fs import safe_directories
+from ....module_utils._host_task import FlowResult, HostTask
+from ....module_utils._protocol import revoked_certificates as revocation_protocol
+from ....module_utils._protocol.common import TaskResult
+from ....module_utils._protocol.issuer_types import RevocationRow
+from ....module_utils._protocol.signed_certificates import Options
+from ..._ansible import run_notes
+from .. import issuer_settings, revocation_notes
+from . import authority_checks
+from .issuer import CrlContext
 
 
 def revoke(params: Options, certificates: Sequence[str], reason: str, context: CrlContext) -> TaskResult:
@@ -139,7 +128,7 @@ def _run_revocation(
 ) -> FlowResult[str, RevocationRow]:
     """Run the module revoked_certificates in this process."""
     # Not at the top: a run with nothing to sign does not need it.
-    from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import revoked_certificates
+    from ....module_utils._tasks import revoked_certificates
 
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))  # this process is about to hold the CA's key
     options = revocation_protocol.Options(

@@ -16,41 +16,25 @@ import os
 from collections.abc import Collection, Sequence
 from typing import ClassVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca import ca_settings, crl_dates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FileMissing, KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._host_task import FlowResult, HostTask
-from ansible_collections.keyops.lifecycle.plugins.module_utils._module import run_flow
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import certificate_reading
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import named_hosts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import (
-    absent_cas,
-    ca_lineages,
-    issuer_settings,
-    new_ca_keys,
-    present_cas,
-    reported_chains,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import (
-    authority_checks,
-    authority_crls,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    CheckContext,
-    CrlContext,
-    Issuer,
-    IssuerContext,
-    IssuerStatus,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.present_cas import PresentCa
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils import _options
+from ....module_utils._ca import ca_settings, crl_dates
+from ....module_utils._ca.ca_records import Records
+from ....module_utils._errors import FileMissing, KeyopsError
+from ....module_utils._formats import canonical
+from ....module_utils._fs import safe_files
+from ....module_utils._host_task import FlowResult, HostTask
+from ....module_utils._module import run_flow
+from ....module_utils._protocol.acme_order import OrderItem
+from ....module_utils._protocol.common import ArgumentSpec, TaskResult
+from ....module_utils._protocol.revoked_certificates import CaDates
+from ....module_utils._stores.location import KeyLocation
+from ....module_utils._usage import certificate_reading
+from ..._ansible import named_hosts
+from ..._vault.contract import Vault
+from .. import absent_cas, ca_lineages, issuer_settings, new_ca_keys, present_cas, reported_chains
+from ..present_cas import PresentCa
+from . import authority_checks, authority_crls
+from .issuer import CheckContext, CrlContext, Issuer, IssuerContext, IssuerStatus
 
 _SECRET_SETTINGS = ("key_passphrase", "key_pin")
 _SIGNING_OPTIONS = {name: spec for name, spec in _options.SIGNING_CA.items() if name not in ("requests", "on_refusal")}
@@ -111,8 +95,8 @@ class AuthorityIssuer(Issuer):
         return authority_checks.check_key_policy(params, self._is_at_hand, policy, is_first)
 
     def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
-        from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import signed_certificates
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_notes
+        from ....module_utils._tasks import signed_certificates
+        from .. import revocation_notes
 
         csrs = [order["request"] for order in orders]
         params, warnings = issuer_settings.read_ca_options(self.settings, context.playbook_dir, csrs)

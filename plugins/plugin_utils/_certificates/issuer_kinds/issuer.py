@@ -18,21 +18,21 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import IssuerRefused, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import post_quantum
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import CallStep
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.ca_lineages import Subject
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.present_cas import PresentCa
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import issuer_notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._algorithms import cannot_sign
+from ....module_utils._ca.ca_records import Records
+from ....module_utils._errors import IssuerRefused, OptionError
+from ....module_utils._keys import post_quantum
+from ....module_utils._protocol.acme_order import OrderItem
+from ....module_utils._protocol.common import ArgumentSpec, TaskResult
+from ....module_utils._protocol.revoked_certificates import CaDates
+from ....module_utils._remedies import offer
+from ....module_utils._usage.csr_profiles import Content
+from ..._ansible.host_reply import CallStep
+from ..._ledger.entries import issuer_notes
+from ..._vault.contract import Vault
+from .. import issuer_settings
+from ..ca_lineages import Subject
+from ..present_cas import PresentCa
 
 if TYPE_CHECKING:
     from cryptography import x509

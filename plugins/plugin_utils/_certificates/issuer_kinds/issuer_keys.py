@@ -12,11 +12,11 @@ from __future__ import annotations
 
 import resource
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import safe_files
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import file as key_file
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import reference
-from ansible_collections.keyops.lifecycle.plugins.module_utils._model import KeyFacts
+from ....module_utils._errors import KeyopsError
+from ....module_utils._fs import safe_files
+from ....module_utils._keys import file as key_file
+from ....module_utils._keys import reference
+from ....module_utils._model import KeyFacts
 
 
 def is_encrypted(path: str, passphrase: str | None) -> bool:

@@ -14,20 +14,16 @@ import os
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _mistaken_secrets, _options
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_certificates import Options
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    CheckContext,
-    Issuer,
-    IssuerContext,
-)
+from ....module_utils import _mistaken_secrets, _options
+from ....module_utils._errors import OptionError
+from ....module_utils._protocol.acme_order import OrderItem
+from ....module_utils._protocol.common import ArgumentSpec, TaskResult
+from ....module_utils._protocol.vault_certificates import Options
+from .. import issuer_settings
+from .issuer import CheckContext, Issuer, IssuerContext
 
 if TYPE_CHECKING:
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+    from ..._vault.servers.server import Server
 
 
 class PkiIssuer(Issuer):
@@ -51,7 +47,7 @@ class PkiIssuer(Issuer):
         issuer_settings.read_options(self.options, dict(self.settings))
 
     def issue(self, orders: Sequence[OrderItem], context: IssuerContext) -> TaskResult:
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import pki_engine
+        from .. import pki_engine
 
         csrs = [order["request"] for order in orders]
         params = context.read_options(_options.PKI_ENGINE, {**self.settings, "requests": csrs})
@@ -60,7 +56,7 @@ class PkiIssuer(Issuer):
 
     def revoke(self, certificates: Sequence[str], reason: str, context: IssuerContext) -> TaskResult:
         """Revoke without a reason, which the engine does not record. Only ``vault`` and ``mount`` must be valid."""
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import pki_revocation
+        from .. import pki_revocation
 
         spec = {name: self.options[name] for name in ("vault", "mount")}
         params = context.read_options(spec, issuer_settings.select(self.settings, spec))
@@ -68,7 +64,7 @@ class PkiIssuer(Issuer):
             return pki_revocation.revoke(server, params["mount"], certificates, context.check_mode)
 
     def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
-        from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import pki_engine
+        from .. import pki_engine
 
         params = context.read_options(self.options, dict(self.settings))
         with _connect(params["vault"], context) as server:
@@ -83,10 +79,8 @@ class PkiIssuer(Issuer):
 @contextlib.contextmanager
 def _connect(vault_options: dict[str, Any] | None, context: IssuerContext) -> Iterator[Server]:
     """Yield a client for the issuer's own server, or else for the task's. Raise OptionError if there is neither."""
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-    from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import (
-        read_server_options,
-    )
+    from ..._vault.servers.server import Server
+    from ..._vault.servers.server_options import read_server_options
 
     if vault_options is None and hasattr(context.vault, "server"):
         yield context.vault.server

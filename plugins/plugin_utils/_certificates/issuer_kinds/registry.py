@@ -11,23 +11,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.acme_issuer import AcmeIssuer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.adcs_issuer import AdcsIssuer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.authority_issuer import (
-    AuthorityIssuer,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    Issuer,
-    describe_unknown,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.pki_issuer import PkiIssuer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.self_signed_issuer import (
-    SelfSignedIssuer,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.tasks_issuer import (
-    TasksIssuer,
-)
+from ....module_utils._errors import OptionError
+from .acme_issuer import AcmeIssuer
+from .adcs_issuer import AdcsIssuer
+from .authority_issuer import AuthorityIssuer
+from .issuer import Issuer, describe_unknown
+from .pki_issuer import PkiIssuer
+from .self_signed_issuer import SelfSignedIssuer
+from .tasks_issuer import TasksIssuer
 
 KINDS: dict[str, type[Issuer]] = {
     AcmeIssuer.kind: AcmeIssuer,

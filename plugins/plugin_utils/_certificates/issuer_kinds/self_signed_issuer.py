@@ -9,29 +9,21 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import NONSIGNING
-from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.authority import compute_validity
-from ansible_collections.keyops.lifecycle.plugins.module_utils._certification import self_signing
-from ansible_collections.keyops.lifecycle.plugins.module_utils._discovery import describe
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._options import SELF_SIGNED
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_certificate import (
-    SELF_SIGN,
-    SelfSigningRequest,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._usage.csr_profiles import Content
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.host_reply import explain_malformed_reply
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import issuer_settings, revocation_outcomes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds import authority_checks
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    CheckContext,
-    Issuer,
-    IssuerContext,
-    Order,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
+from ....module_utils._algorithms import NONSIGNING
+from ....module_utils._ca.authority import compute_validity
+from ....module_utils._certification import self_signing
+from ....module_utils._discovery import describe
+from ....module_utils._errors import FormatError, OptionError
+from ....module_utils._formats import canonical, times
+from ....module_utils._options import SELF_SIGNED
+from ....module_utils._protocol.common import ArgumentSpec, TaskResult
+from ....module_utils._protocol.key_certificate import SELF_SIGN, SelfSigningRequest
+from ....module_utils._usage.csr_profiles import Content
+from ..._ansible.host_reply import explain_malformed_reply
+from .. import issuer_settings, revocation_outcomes
+from ..revocation_outcomes import Outcome
+from . import authority_checks
+from .issuer import CheckContext, Issuer, IssuerContext, Order
 
 if TYPE_CHECKING:
     from cryptography import x509

@@ -13,20 +13,15 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._algorithms import cannot_sign
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, record_missing_library
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.acme_order import OrderItem
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import ArgumentSpec, TaskResult
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates import revocation_outcomes, task_files
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.issuer_kinds.issuer import (
-    CheckContext,
-    Issuer,
-    IssuerContext,
-    SubjectKey,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.revocation_outcomes import Outcome
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Leaf
+from ....module_utils._algorithms import cannot_sign
+from ....module_utils._errors import OptionError, record_missing_library
+from ....module_utils._protocol.acme_order import OrderItem
+from ....module_utils._protocol.common import ArgumentSpec, TaskResult
+from ..._ledger import certificate_standing
+from ..._ledger.certificate_chains import Leaf
+from .. import revocation_outcomes, task_files
+from ..revocation_outcomes import Outcome
+from .issuer import CheckContext, Issuer, IssuerContext, SubjectKey
 
 try:
     from cryptography import x509

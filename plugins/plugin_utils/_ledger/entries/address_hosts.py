@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._formats import canonical, paths, times
+from ..._vault import journal
+from ..._vault.contract import Vault
+from .. import standing
 
 
 def read(vault: Vault, addresses: Iterable[str]) -> dict[str, frozenset[str]]:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.proof_statement import Proof
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import VaultForbidden
+from ....module_utils._formats import paths
+from ....module_utils._statements.proof_statement import Proof
+from ..._vault import numbered
+from ..._vault.contract import Vault
 
 
 def read(vault: Vault, signing_certificates: Mapping[str, bytes]) -> dict[str, Proof]:

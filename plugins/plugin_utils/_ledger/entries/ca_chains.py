@@ -13,12 +13,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_parts
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import FormatError
+from ....module_utils._formats import canonical, paths
+from ....module_utils._keys import certificate_parts
+from ..._vault import paging
+from ..._vault.contract import Vault
+from . import notes
 
 _FORMAT = "keyops-ca-chain/1"
 #: The digits of a note's name that identify host and issuer. The others are of its content.

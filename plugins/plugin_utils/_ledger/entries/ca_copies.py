@@ -14,18 +14,14 @@ import re
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    VaultError,
-    record_missing_library,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times, x509_loading
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import certificate_signature
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import FormerCrl
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ....module_utils._errors import FormatError, VaultError, record_missing_library
+from ....module_utils._formats import canonical, paths, times, x509_loading
+from ....module_utils._keys import certificate_signature
+from ....module_utils._protocol.revoked_certificates import FormerCrl
+from ....module_utils._stores.location import KeyLocation
+from ..._vault import journal
+from ..._vault.contract import Vault
+from ..._vault.open import EmptyVault
 
 try:
     from cryptography import x509

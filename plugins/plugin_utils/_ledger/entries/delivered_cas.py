@@ -14,11 +14,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.certificate_chains import Chain, parse_chain
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import FormatError
+from ....module_utils._formats import canonical, paths, times
+from ..._vault import journal
+from ..._vault.contract import Vault
+from ..certificate_chains import Chain, parse_chain
 
 _JOURNAL = "delivered"
 _INDEXED = "indexed"

@@ -12,11 +12,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.owner_spellings import normalize
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._formats import canonical, paths, times
+from ..._vault import journal, numbered
+from ..._vault.contract import Vault
+from ..owner_spellings import normalize
+from . import notes
 
 LEFT = "left"
 RETURNED = "returned"

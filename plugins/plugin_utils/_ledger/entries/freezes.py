@@ -12,13 +12,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import ApprovalMismatch
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.freeze import Freeze
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import ApprovalMismatch
+from ....module_utils._formats import freeze as freeze_format
+from ....module_utils._formats import paths, times
+from ....module_utils._formats.canonical import check_digest
+from ....module_utils._formats.freeze import Freeze
+from ..._vault import numbered
+from ..._vault.contract import Vault
 
 #: The number of unfreeze approvals that are read for each agent. A later one replaces an invalid earlier one.
 MAX_APPROVALS_PER_AGENT = 4

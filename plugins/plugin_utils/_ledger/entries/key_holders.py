@@ -16,13 +16,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from itertools import chain
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import FormatError
+from ....module_utils._formats import canonical, paths, times
+from ....module_utils._formats.record import Record
+from ..._vault import numbered
+from ..._vault.contract import Vault
+from .. import location_notes, records
+from . import notes
 
 _HOLDER_FORMAT = "keyops-holder/1"
 _INDEXED_FORMAT = "keyops-indexed-hosts/1"

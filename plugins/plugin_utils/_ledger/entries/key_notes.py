@@ -14,13 +14,13 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys.identity import key_id_of_certificate
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol import key_rotation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import FormatError
+from ....module_utils._formats import canonical, paths
+from ....module_utils._keys.identity import key_id_of_certificate
+from ....module_utils._protocol import key_rotation
+from ..._vault import paging
+from ..._vault.contract import Vault
+from . import notes
 
 _CERTIFICATE_FORMAT = "keyops-certificate/1"
 _REPLACEMENT_FORMAT = "keyops-replacement/1"

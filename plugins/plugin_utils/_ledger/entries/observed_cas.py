@@ -12,12 +12,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import cast
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.revoked_certificates import CaDates
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ....module_utils._errors import FormatError, VaultError
+from ....module_utils._formats import canonical, paths, times
+from ....module_utils._protocol.revoked_certificates import CaDates
+from ..._vault import journal
+from ..._vault.contract import Vault
+from ..._vault.open import EmptyVault
 
 _FIELDS = dict.fromkeys(CaDates.__annotations__, str)
 _MAX_ID_LENGTH = 128

@@ -16,24 +16,19 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import asdict, dataclass, field
 from typing import Any, get_type_hints
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    VaultError,
-    VaultForbidden,
-    VaultReadOnly,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, periods, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.canonical import check_digest
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.key_services import CrlDates
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import certificate_chains
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import managed_keys, notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.held_request import HeldRequest
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ....module_utils._errors import FormatError, VaultError, VaultForbidden, VaultReadOnly
+from ....module_utils._formats import canonical, paths, periods, times
+from ....module_utils._formats.canonical import check_digest
+from ....module_utils._protocol.key_services import CrlDates
+from ....module_utils._stores import spellings
+from ....module_utils._stores.location import KeyLocation
+from ..._log import event_log
+from ..._vault import journal
+from ..._vault.contract import Vault
+from ..._vault.open import EmptyVault
+from .. import certificate_chains
+from ..held_request import HeldRequest
+from . import managed_keys, notes
 
 #: How long the time of a sighting is kept, so that a repeated run writes nothing.
 _SIGHTING_PERIOD = datetime.timedelta(days=1)

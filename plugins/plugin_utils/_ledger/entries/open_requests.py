@@ -13,12 +13,12 @@ from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 from typing import get_type_hints
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ....module_utils._errors import FormatError, VaultError
+from ....module_utils._formats import canonical, paths
+from ..._vault import journal
+from ..._vault.contract import Vault
+from ..._vault.open import EmptyVault
+from . import notes
 
 
 @dataclass(frozen=True)

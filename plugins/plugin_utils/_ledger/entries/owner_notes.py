@@ -14,12 +14,12 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import build_successor_name
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._formats import paths
+from ....module_utils._stores.location import build_successor_name
+from ..._vault import numbered, paging
+from ..._vault.contract import Vault
+from .. import standing
+from . import notes
 
 #: Appended to a location for a key that a rotation has generated for it. In these notes, it follows a whole URI too.
 SUCCESSOR_SUFFIX = build_successor_name("")

@@ -12,13 +12,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import owner_spellings
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Person
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import FormatError
+from ....module_utils._formats import canonical, paths, times
+from ..._vault import numbered
+from ..._vault.contract import Vault
+from .. import owner_spellings
+from ..person import Person
+from . import notes
 
 _FORMAT = "keyops-person-name/1"
 _FIELDS = {"created": str, "id": str, "addresses": list, "former_owners": list}

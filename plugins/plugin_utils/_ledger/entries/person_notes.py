@@ -17,13 +17,13 @@ import typing
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, StateError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Delivery, Order, Person, Revocation
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import FormatError, StateError
+from ....module_utils._formats import canonical, paths, times
+from ....module_utils._remedies import offer
+from ..._vault import paging
+from ..._vault.contract import Vault
+from ..person import Delivery, Order, Person, Revocation
+from . import notes, person_names
 
 _FORMAT = "keyops-person/2"
 _FORMAT_V1 = "keyops-person/1"

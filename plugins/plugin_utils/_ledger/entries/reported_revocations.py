@@ -14,13 +14,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.issuer_types import RevocationRow
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ....module_utils._errors import VaultError
+from ....module_utils._formats import paths, times
+from ....module_utils._protocol.issuer_types import RevocationRow
+from ..._vault import journal
+from ..._vault.contract import Vault
+from ..._vault.open import EmptyVault
+from . import notes
 
 _FORMAT = "keyops-reported-revocation/1"
 _WITHHELD = "withheld"

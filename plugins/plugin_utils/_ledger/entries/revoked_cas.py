@@ -13,11 +13,9 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Mapping
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._formats import canonical, paths
+from ..._vault.contract import Vault
+from . import notes
 
 _INDEX_FORMAT = "keyops-affected-ca/1"
 _TAINT_FORMAT = "keyops-tainted-ca/1"

@@ -12,10 +12,10 @@ from __future__ import annotations
 
 import json
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._formats import paths
+from ..._vault import journal
+from ..._vault.contract import Vault
+from . import notes
 
 
 def read(vault: Vault, hsm: str, identity: str) -> frozenset[str]:

@@ -17,17 +17,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores import spellings
-from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import (
-    KeyLocation,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    notes,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import EmptyVault
+from ....module_utils._formats import paths
+from ....module_utils._stores import spellings
+from ....module_utils._stores.location import KeyLocation
+from ..._vault import journal, numbered
+from ..._vault.contract import Vault
+from ..._vault.open import EmptyVault
+from . import notes
 
 _USER_FORMAT = "keyops-token-user/1"
 

@@ -10,26 +10,14 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import groupby
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    SigningRegisterRefused,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    records,
-    signing_conflicts,
-    signing_register,
-    stored_shares,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Kind
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging import note_rules
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.comparison import Comparison
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import (
-    Omission,
-    Outcome,
-    Reason,
-    Restoration,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log.task_log import TaskLog
+from ....module_utils._errors import SigningRegisterRefused
+from ....module_utils._formats import paths
+from ..._log.task_log import TaskLog
+from .. import records, signing_conflicts, signing_register, stored_shares
+from ..kinds import Kind
+from . import note_rules
+from .comparison import Comparison
+from .outcomes import Omission, Outcome, Reason, Restoration
 
 
 def merge_ciphertexts(both: Comparison, _kind: Kind, differing: Sequence[str]) -> Iterator[Outcome]:

@@ -11,22 +11,15 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import chain, islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    VaultUnavailable,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._remedies import offer
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import kinds
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Kind, Merge
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging import (
-    diverged_handovers,
-    withheld_archives,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import (
-    Reason,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import VaultUnavailable
+from ....module_utils._formats import paths
+from ....module_utils._remedies import offer
+from ..._vault import paging
+from ..._vault.contract import Vault
+from .. import kinds
+from ..kinds import Kind, Merge
+from . import diverged_handovers, withheld_archives
+from .outcomes import Reason
 
 #: The number of objects of each vault whose contents are in memory at once. One may have 700 kB.
 PAGE_SIZE = 32

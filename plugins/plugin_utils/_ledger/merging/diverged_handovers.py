@@ -16,12 +16,12 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterable
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.handover_statement import Handover
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.successors import NewGroup
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.takeover_statement import Takeover
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import FormatError
+from ....module_utils._formats import paths
+from ....module_utils._statements.handover_statement import Handover
+from ....module_utils._statements.successors import NewGroup
+from ....module_utils._statements.takeover_statement import Takeover
+from ..._vault.contract import Vault
 
 
 def find(copy: Vault, statement_paths: Iterable[str], has_revisions: Callable[[set[str]], bool]) -> set[str]:

@@ -10,16 +10,13 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Kind
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.comparison import Comparison
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import (
-    Outcome,
-    Restoration,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._formats import canonical, paths
+from ..._log import event_log
+from ..._vault import paging
+from ..._vault.contract import Vault
+from ..kinds import Kind
+from .comparison import Comparison
+from .outcomes import Outcome, Restoration
 
 _FORMAT = "keyops-merged-log/1"
 #: The maximum total size in bytes of the events in one object, so that their Base64 encoding fits any vault.

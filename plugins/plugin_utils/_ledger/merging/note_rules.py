@@ -14,25 +14,16 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import freeze as freeze_format
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.names import escape_controls
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, records
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import (
-    departures,
-    host_states,
-    key_holders,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Kind
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.comparison import Comparison
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import (
-    Omission,
-    Outcome,
-    Reason,
-    Restoration,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import journal, numbered, paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._formats import canonical, paths
+from ....module_utils._formats import freeze as freeze_format
+from ....module_utils._formats.names import escape_controls
+from ..._vault import journal, numbered, paging
+from ..._vault.contract import Vault
+from .. import location_notes, records
+from ..entries import departures, host_states, key_holders
+from ..kinds import Kind
+from .comparison import Comparison
+from .outcomes import Omission, Outcome, Reason, Restoration
 
 
 def add(both: Comparison, _kind: Kind, differing: Sequence[str]) -> Iterator[Outcome]:

@@ -13,16 +13,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    StateError,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import event_statement
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging import logs
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import acceptances, event_log, known_heads
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._errors import StateError
+from ....module_utils._formats import paths
+from ....module_utils._statements import event_statement
+from ....module_utils._statements.event_statement import Event
+from ..._log import acceptances, event_log, known_heads
+from ..._vault import paging
+from ..._vault.contract import Vault
+from . import logs
 
 _PAGE_SIZE = 200
 

@@ -18,24 +18,14 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    FormatError,
-    ObjectNotFound,
-    RecoveryError,
-    SignatureInvalid,
-)
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, dsse, paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import public_keys
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import decisions, destroyed_archives
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.kinds import Kind
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.comparison import Comparison
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import (
-    Omission,
-    Outcome,
-    Reason,
-    Restoration,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered, paging, thinned_series
+from ....module_utils._errors import FormatError, ObjectNotFound, RecoveryError, SignatureInvalid
+from ....module_utils._formats import canonical, dsse, paths
+from ....module_utils._keys import public_keys
+from ..._vault import numbered, paging, thinned_series
+from .. import decisions, destroyed_archives
+from ..kinds import Kind
+from .comparison import Comparison
+from .outcomes import Omission, Outcome, Reason, Restoration
 
 
 def merge_statements(both: Comparison, kind: Kind, differing: Sequence[str]) -> Iterator[Outcome]:

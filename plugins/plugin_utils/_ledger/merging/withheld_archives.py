@@ -18,20 +18,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from itertools import chain, islice
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
-    decisions,
-    destroyed_archives,
-    records,
-    retired_revisions,
-    signing_register,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.merging.outcomes import (
-    Reason,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import numbered
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
+from ....module_utils._formats import paths
+from ....module_utils._formats.record import Record
+from ..._vault import numbered
+from ..._vault.contract import Vault
+from .. import decisions, destroyed_archives, records, retired_revisions, signing_register
+from .outcomes import Reason
 
 _KEYS_PER_BATCH = 100
 

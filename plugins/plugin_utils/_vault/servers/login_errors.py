@@ -5,12 +5,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import KeyopsError, OptionError, VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import (
-    ServerOptions,
-    describe_missing_option,
-)
+from ....module_utils._errors import KeyopsError, OptionError, VaultForbidden
+from .server_connection import ServerResponse
+from .server_options import ServerOptions, describe_missing_option
 
 _SECRET_ID_EXPIRY_HINT = (
     ". A secret ID expires (after 90 days, by default of the role vault); an administrator of the vault server can "  # noqa: S105

@@ -28,19 +28,13 @@ from collections.abc import Mapping
 from contextlib import AbstractContextManager
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    ArchiveExpires,
-    NotAVault,
-    VaultError,
-    VaultForbidden,
-    VaultReadOnly,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths, Vault
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_expiry, token_cache, turns
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_listing import Listing
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
+from ....module_utils._errors import ArchiveExpires, NotAVault, VaultError, VaultForbidden, VaultReadOnly
+from ..contract import Paths, Vault
+from . import server_expiry, token_cache, turns
+from .server import Server
+from .server_connection import ServerResponse
+from .server_listing import Listing
+from .server_options import ServerOptions
 
 #: The seconds to wait before each attempt to read an object that may have caused a refused ``create``.
 _STALE_READ_PAUSES = (0.0, 0.3, 1.0)

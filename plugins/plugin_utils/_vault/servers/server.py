@@ -22,32 +22,14 @@ from contextlib import contextmanager
 from dataclasses import asdict
 from typing import Any, TypeVar
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
-    NotAVault,
-    OptionError,
-    VaultForbidden,
-    VaultFull,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import token_cache
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.login_errors import (
-    build_login_error,
-    build_token_error,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import (
-    Connection,
-    ServerResponse,
-    build_retry_response,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_errors import (
-    build_unavailable_error,
-    translate_errors,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_product import (
-    Product,
-    identify_product,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_transports import prepare_tls
+from ....module_utils._errors import NotAVault, OptionError, VaultForbidden, VaultFull
+from . import token_cache
+from .login_errors import build_login_error, build_token_error
+from .server_connection import Connection, ServerResponse, build_retry_response
+from .server_errors import build_unavailable_error, translate_errors
+from .server_options import ServerOptions
+from .server_product import Product, identify_product
+from .server_transports import prepare_tls
 
 # These libraries are loaded before Ansible forks (see open.py).
 try:

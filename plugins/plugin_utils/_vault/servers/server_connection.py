@@ -21,12 +21,9 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import server_transports, token_cache
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import (
-    ServerOptions,
-    is_loopback,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_tls import SharedContext
+from . import server_transports, token_cache
+from .server_options import ServerOptions, is_loopback
+from .server_tls import SharedContext
 
 with suppress(ImportError):  # server.py reports that hvac is missing.
     import requests

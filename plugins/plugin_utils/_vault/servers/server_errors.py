@@ -13,9 +13,9 @@ import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, VaultSealed, VaultUnavailable
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import ServerOptions
+from ....module_utils._errors import OptionError, VaultSealed, VaultUnavailable
+from .server_connection import ServerResponse
+from .server_options import ServerOptions
 
 with suppress(ImportError):  # server.py reports that hvac, which depends on requests, is missing.
     import requests

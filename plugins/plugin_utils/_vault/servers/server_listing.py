@@ -16,8 +16,8 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Paths
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+from ..contract import Paths
+from .server import Server
 
 #: A valid segment of an object's path. Prefixes with other names are not entered.
 _SEGMENT_PATTERN = re.compile(r"[0-9a-z]{1,64}")

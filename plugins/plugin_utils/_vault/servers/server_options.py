@@ -22,8 +22,8 @@ from functools import cached_property
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import FormatError, OptionError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import pem
+from ....module_utils._errors import FormatError, OptionError
+from ....module_utils._keys import pem
 
 #: By option, the environment variables that provide its default, in order of precedence.
 _ENVIRONMENT_VARIABLES = {

@@ -14,13 +14,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultError
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.common import Diff
-from ansible_collections.keyops.lifecycle.plugins.module_utils._protocol.vault_settings import Row
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import readme
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_connection import ServerResponse
+from ....module_utils._errors import VaultError
+from ....module_utils._formats import canonical
+from ....module_utils._protocol.common import Diff
+from ....module_utils._protocol.vault_settings import Row
+from .. import readme
+from .server import Server
+from .server_connection import ServerResponse
 
 
 @dataclass(frozen=True)

@@ -24,11 +24,8 @@ from typing import Protocol
 from urllib.parse import urlencode, urlsplit
 from urllib.request import getproxies_environment
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_options import (
-    ServerOptions,
-    is_loopback,
-)
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server_tls import SharedContext
+from .server_options import ServerOptions, is_loopback
+from .server_tls import SharedContext
 
 with suppress(ImportError):  # server.py reports that hvac is missing.
     import requests

@@ -20,9 +20,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _errors, _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers import turns
+from ....module_utils import _errors, _platform
+from ....module_utils._fs import memory_file
+from . import turns
 
 #: A token is no longer used when it expires within this many seconds.
 _EXPIRY_MARGIN = 30.0

@@ -23,8 +23,8 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils import _platform
-from ansible_collections.keyops.lifecycle.plugins.module_utils._fs import memory_file
+from ....module_utils import _platform
+from ....module_utils._fs import memory_file
 
 #: After this many stalled holders, the server is the likely cause, and a worker continues without a turn.
 _MAX_STALLS = 3
