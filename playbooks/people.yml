@@ -8,6 +8,7 @@
 - name: Require a host to work on
   ansible.builtin.import_playbook: imports/check_hosts.yml
   vars:
+    __keyops_result_of: people
     __keyops_runs_on: hosts
     __keyops_required: [keyops_people]
 
@@ -15,8 +16,15 @@
   hosts: "{{ keyops_hosts | default('all:!localhost') }}"
   gather_facts: false
   tasks:
-    - name: Run the role on the stations
-      ansible.builtin.include_role:
-        name: keyops.lifecycle.people
-        rolespec_validate: false  # the module validates the variables that it uses
-      when: keyops_people is defined
+    - name: Run the role, and save the result even after a failure
+      block:
+        - name: Run the role on the stations
+          ansible.builtin.include_role:
+            name: keyops.lifecycle.people
+            rolespec_validate: false  # the module validates the variables that it uses
+          when: keyops_people is defined
+      always:
+        - name: Save the job's result
+          keyops.lifecycle._finish_run:
+            result_of: people
+          run_once: true

@@ -11,7 +11,7 @@ from typing import Any
 from ..module_utils._protocol._fail import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._fail import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards, repeated_failures
+from ..plugin_utils._ansible import failures, guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 
@@ -26,7 +26,7 @@ class ActionModule(LifecycleAction):
     @staticmethod
     def process(task: ControllerTask[Options]) -> TaskResult:
         """Return one failed result for all the failures."""
-        return repeated_failures.join(task.params["failures"])
+        return failures.repeat(task.params["failures"])
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
         """Hide the failures from callbacks, because a message from Ansible may quote a variable with a secret."""

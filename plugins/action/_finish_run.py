@@ -35,7 +35,8 @@ class ActionModule(InventoryAction):
         # Under such a strategy, run_once is ignored. Each host then has its own summary, and the last does the rest.
         runs_alone = self._lets_hosts_run_ahead()
         is_last = not runs_alone or job_artifact.note_finished_host(own_name, active)
-        names = everyone if is_last and options["steps"] else [own_name]
+        needs_all = options["result_of"] not in job_result.OF_ONE_HOST
+        names = everyone if is_last and needs_all else [own_name]
         hosts = play_hosts.read(self._variables, names, options["after_batches"])
         own = next(host for host in hosts if host.name == own_name)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from ..module_utils._protocol._require_reachable import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._require_reachable import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards, repeated_failures
+from ..plugin_utils._ansible import failures, guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 
@@ -27,4 +27,4 @@ class ActionModule(LifecycleAction):
         if task.is_offline_host(task.host):
             return {"changed": False}
         message = f"the host is unreachable: {task.params['cause']}"
-        return repeated_failures.join([{"error_class": "HostError", "msg": message}])
+        return failures.repeat([{"error_class": "HostError", "msg": message}])

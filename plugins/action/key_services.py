@@ -16,7 +16,7 @@ from ..module_utils._protocol.key_services import Options
 from ..modules.key_services import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._ansible.host_reply import HostFailed
+from ..plugin_utils._ansible.host_reply import KeysFailed
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._provisioning import service_reloads, service_states
 from ..plugin_utils._tasks.key_services import run
@@ -38,7 +38,7 @@ class ActionModule(LifecycleAction):
         pending = _run_step(task, task.params["observed"])
         result = service_reloads.reload(pending, partial(_run_step, task), self._manage, settling_time, task.check_mode)
         if result.get("failed"):
-            raise HostFailed(result)
+            raise KeysFailed(result)
         return result
 
     def _manage(self, name: str, state: str, is_query: bool) -> TaskResult:
@@ -58,7 +58,5 @@ def _run_step(task: ControllerTask[Options], observed: dict[str, Any] | None) ->
     params["observed"] = observed
     try:
         return run(replace(task, params=params))
-    except HostFailed as failure:
-        if "notification" not in failure.result:
-            raise
+    except KeysFailed as failure:
         return failure.result

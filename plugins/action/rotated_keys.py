@@ -26,6 +26,7 @@ from ..plugin_utils._items import declarations, unknown_names
 from ..plugin_utils._items.declarations import Declaration
 from ..plugin_utils._rotation import rotation_peers
 from ..plugin_utils._rotation.rotation_peers import Peers
+from ..plugin_utils._rotation.rotation_progress import Progress
 from ..plugin_utils._tasks import rotated_keys
 
 #: The variable in which the role rotate registers this module's result.
@@ -60,12 +61,22 @@ class ActionModule(LifecycleAction):
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
         """Rotate the keys, and add what the role and the other hosts need."""
         result = super().run(tmp, task_vars)
-        if "progress" in result:
-            progress = result["progress"]
-            progress["names"].update(self._names)
-            unknown_names.add_to_rows(progress["requests"]["waiting"], progress["names"])
-            rotation_peers.announce(str(self._variables.get("inventory_hostname")), result)
+        if "progress" not in result:
+            return result
+        if self._names:
+            progress = Progress.load(result["progress"])
+            progress.names.update(self._names)
+            unknown_names.add_to_rows(progress.requests.waiting, progress.names)
+            result["progress"] = progress.dump()
+        rotation_peers.announce(str(self._variables.get("inventory_hostname")), result)
         return result
+
+    def _read_progress(self) -> Progress | None:
+        """Return the state of the run's previous task, if there was one."""
+        previous = self._user_options.get("previous")
+        if isinstance(previous, Mapping) and "progress" in previous:
+            return Progress.load(previous["progress"])
+        return None
 
     def _call_host(self, params: dict[str, Any], step: str | None, relay: object) -> AnyHostReply:
         self._require_pipelining()
@@ -73,8 +84,8 @@ class ActionModule(LifecycleAction):
 
     def _may_create_vault(self) -> bool:
         """Allow creating the vault only after a first task has found keys to rotate that can have none yet."""
-        previous = self._user_options.get("previous") or {}
-        return bool(previous.get("progress", {}).get("requests", {}).get("creates_vault"))
+        progress = self._read_progress()
+        return progress is not None and progress.requests.creates_vault
 
     def _validate_options(self) -> dict[str, Any]:
         """Validate the options except ``keys``, whose items the modules that use them validate."""
@@ -91,9 +102,9 @@ class ActionModule(LifecycleAction):
 
     def _find_names(self, declared: Sequence[Declaration]) -> Mapping[str, unknown_names.Names]:
         """Return the names that need facts. A run gathers them once, and never to replace stolen keys."""
-        previous = self._user_options.get("previous")
-        if isinstance(previous, Mapping) and "progress" in previous:
-            return dict(previous["progress"].get("names", {}))
+        progress = self._read_progress()
+        if progress:
+            return dict(progress.names)
         return {} if self._user_options.get("compromised") else self._gather_names(declared)
 
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:

@@ -38,7 +38,6 @@ _value:
 """
 
 from collections.abc import Callable
-from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
@@ -47,7 +46,7 @@ from ..module_utils._protocol.issuer_types import RevocationRow
 from ..plugin_utils._certificates import revocation_outcomes
 
 
-def merged_revocations(attempts: list[dict[str, Any]]) -> list[RevocationRow]:
+def merged_revocations(attempts: list[revocation_outcomes.Attempt]) -> list[RevocationRow]:
     """Merge the results of asking several CAs to revoke certificates into one result for each certificate.
 
     Args:

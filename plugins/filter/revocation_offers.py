@@ -62,7 +62,7 @@ _value:
 
 from collections.abc import Callable, Sequence
 
-from ..plugin_utils._certificates.revocation_offers import build
+from ..plugin_utils._certificates.revocation_offers import Offer, build
 
 
 def revocation_offers(
@@ -71,9 +71,9 @@ def revocation_offers(
     to_confirm: Sequence[str],
     reason: str,
     compromised: Sequence[str] = (),
-) -> list[dict[str, object]]:
+) -> list[Offer]:
     """Return the options of the module issuer_revocation for each issuer and reason."""
-    offers: list[dict[str, object]] = []
+    offers: list[Offer] = []
     for issuer in issuers:
         offers += build(issuer, to_revoke, to_confirm, reason, compromised)
     return offers

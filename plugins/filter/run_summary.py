@@ -78,7 +78,7 @@ def run_summary(
     for name in hosts:
         variables = hostvars[name]
         summarized.append(play_hosts.Host(name, variables, False, play_hosts.read_deferred_failure(variables)))
-    keys = summary.read_keys(summarized, steps, check_mode, explain)
+    keys = summary.read_keys(summarized, steps, explain)
     return summary.format_keys(keys, check_mode, explain) or [summary.describe_no_change(check_mode)]
 
 

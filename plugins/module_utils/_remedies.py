@@ -35,13 +35,19 @@ def offer(text: str, action: str, **details: str) -> str:
 
 def attach(result: Mapping[str, object]) -> dict[str, object]:
     """Return a result with ``remedies`` added if it contains the text of any, in the order of their texts."""
-    if not _offers:
-        return dict(result)
+    remedies = find([value for name, value in result.items() if name != "invocation"])
+    return {**result, "remedies": remedies} if remedies else dict(result)
 
-    shown = json.dumps([value for name, value in result.items() if name != "invocation"], default=str)
+
+def find(values: object) -> list[Remedy]:
+    """Return the remedies whose text occurs in these JSON values, in that order."""
+    if not _offers:
+        return []
+
+    shown = json.dumps(values, default=str)
     positions = {text: shown.find(json.dumps(text)[1:-1]) for text in _offers}
     remedies: list[Remedy] = []
     for text in sorted(positions, key=positions.__getitem__):
         if positions[text] >= 0:
             remedies += _offers[text].values()
-    return {**result, "remedies": remedies} if remedies else dict(result)
+    return remedies

@@ -143,29 +143,20 @@ progress:
   returned: success
   type: dict
 assumed_cas:
-  description: By key identifier, the expiry of each CA with which the run has planned.
-  returned: if files can be delivered
+  description: By key identifier, the expiry of each CA with which the run has planned. Null if nothing can be delivered.
+  returned: success
   type: dict
 problem:
-  description: The C(msg) and C(error_class) with which the role fails at its end.
-  returned: if a person has a problem
+  description: The C(msg) and C(error_class) with which the role fails at its end. Null if nobody has a problem.
+  returned: success
   type: dict
-needs_roots:
-  description: The deliveries wait until the declared CAs in O(trusted_roots) are read.
-  returned: if they do
-  type: bool
-to_certify:
-  description: The CSRs that the role P(keyops.lifecycle.certify#role) must submit.
-  returned: if there are any
+awaited:
+  description: The numbers of people whose files wait for a CA, and for the agents.
+  returned: success
   type: dict
-to_recover:
-  description: The recovery requests to create or to continue.
-  returned: if there are any
-  type: list
-  elements: dict
-to_revoke:
-  description: The PEM certificates to offer to the CAs.
-  returned: if there are any
+requests:
+  description: The roots, certificates, revocations and recoveries that the role must obtain before the next call.
+  returned: success
   type: dict
 error_class:
   description: Class of the error, stable across releases.

@@ -65,6 +65,15 @@ class OpenRevocations(TypedDict):
     compromised: list[str]
 
 
+class Awaited(TypedDict):
+    """The numbers of people whose files wait for others."""
+
+    #: For a CA's approval.
+    pending: int
+    #: For the agents, who release their old keys.
+    histories: int
+
+
 class HistoryRequest(TypedDict):
     """The keys of one owner in a person's history, with the options of recovery_request and key_recovery."""
 

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any, TypedDict
 
 from .challenge import Challenge
@@ -258,9 +259,14 @@ class Row(CertificateSummary):
 
 class _WaitingInPass(TypedDict, total=False):
     #: The key's location in ``keyops_keys``, if ``key`` is that of its successor or of a staged file.
-    declared_key: str | None
+    declared_key: str
     #: The number of declared CAs to certify first.
     round: int
+    #: In a rotation, these options of the key's item.
+    renew: bool
+    replaces: str | None
+    #: The names that the inventory leaves to the host's facts.
+    names: Mapping[str, Any]
 
 
 class WaitingRow(Row, _WaitingInPass):
@@ -269,6 +275,11 @@ class WaitingRow(Row, _WaitingInPass):
     batch: str
     issued_path: str
     is_renewal: bool
+
+
+def get_declared_key(row: WaitingRow) -> str:
+    """Return the location in ``keyops_keys`` of the key whose CSR waits."""
+    return row.get("declared_key") or row["key"] or ""
 
 
 _MODULE = "key_certificate"

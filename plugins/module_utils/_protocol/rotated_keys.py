@@ -30,7 +30,8 @@ class Options(DiskOptions, CriteriaOptions, StateDirOptions, PolicyOptions):
     notify_tasks: str | None
     settling_time: float
     handlers: bool
-    previous: dict[str, Any] | None
+    #: None, or a ``Previous`` of the controller's rotation_progress.py.
+    previous: Any
 
 
 class WatchedKey(TypedDict):

@@ -55,9 +55,14 @@ class InventoryCa:
     item_host: str | None = None
     parent: str | None = None
 
+    @property
+    def certificate(self) -> str:
+        """The path of its certificate on the host to ask."""
+        return str(self.options["certificate"])
+
     def describe(self) -> str:
         """Return the CA's location for a message."""
-        return f"the CA {self.options['certificate']} on {self.host or 'the controller'}"
+        return f"the CA {self.certificate} on {self.host or 'the controller'}"
 
 
 class CaInventory:

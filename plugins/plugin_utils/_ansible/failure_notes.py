@@ -13,35 +13,23 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Iterable, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import replace
 from typing import Any
 
-from . import quoted_variables, run_notes
+from . import run_notes
+from .failures import Failure
 
 #: Stands for the hosts of a task with ``run_once``, which fails them all.
 ALL_HOSTS = ""
 
 
-@dataclass(frozen=True)
-class HostFailure:
-    """Why a host has failed. What is unknown is empty."""
-
-    message: str
-    error_class: str
-
-    @classmethod
-    def from_result(cls, result: Mapping[str, Any]) -> HostFailure:
-        """Return the failure in a task's result."""
-        return cls(quoted_variables.hide(str(result.get("msg") or "")), str(result.get("error_class") or ""))
-
-
 def add(variables: Mapping[str, Any], host: str, result: Mapping[str, Any]) -> None:
     """Note a failed result of a host in the play that these variables belong to."""
-    failure = HostFailure.from_result(result)
-    run_notes.add(_name_topic(variables), json.dumps([time.monotonic_ns(), host, asdict(failure)]))
+    failure = replace(Failure.read(result), remedies=())
+    run_notes.add(_name_topic(variables), json.dumps([time.monotonic_ns(), host, failure.dump()]))
 
 
-def read(variables: Mapping[str, Any], hosts: Iterable[str]) -> dict[str, HostFailure]:
+def read(variables: Mapping[str, Any], hosts: Iterable[str]) -> dict[str, Failure]:
     """Return the last failure in this play of each of these hosts that has one. A role may have rescued others."""
     notes = []
     for text in run_notes.read(_name_topic(variables)):
@@ -49,7 +37,7 @@ def read(variables: Mapping[str, Any], hosts: Iterable[str]) -> dict[str, HostFa
             notes.append(json.loads(text))
         except ValueError:  # its writer was killed
             continue
-    last = {host: HostFailure(**members) for _time, host, members in sorted(notes, key=lambda note: note[0])}
+    last = {host: Failure.read(members) for _time, host, members in sorted(notes, key=lambda note: note[0])}
 
     failures = {}
     for host in hosts:

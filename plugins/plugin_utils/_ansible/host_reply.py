@@ -25,6 +25,10 @@ class HostFailed(KeyopsError):
         self.result = result
 
 
+class KeysFailed(HostFailed):
+    """Only some keys or tokens have failed. The module has served the others, and ``result`` is complete."""
+
+
 @dataclass(frozen=True)
 class HostReply(Generic[ReplyT, RowT]):
     """The reply to one call of the module on the host, verified against its digest.

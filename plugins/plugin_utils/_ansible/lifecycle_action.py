@@ -79,9 +79,11 @@ from .ansible_internals import LATE_IMPORTS, ModuleRunner, require_evaluated
 from .controller_task import ControllerTask
 from .declared_issuers import DeclaredIssuers
 from .disk_variable import DiskVariable
+from .failures import Failure
 from .guards import Guards
-from .host_reply import AnyHostReply, HostFailed, HostReply, SendStep, add_warnings
+from .host_reply import AnyHostReply, HostFailed, HostReply, KeysFailed, SendStep, add_warnings
 from .host_vaults import SELECTOR, HostVaults
+from .module_calls import IS_COMPLETE
 
 if TYPE_CHECKING:
     from .._items.declarations import Declaration
@@ -165,8 +167,8 @@ class LifecycleAction(ModuleRunner):
 
     #: An action that runs this one may have it call another function than that of its entry file.
     entry: Callable[[ControllerTask[Any]], TaskResult] | None = None
-    #: Whether a failure is noted as the cause of the host's.
-    notes_failure = True
+    #: Whether a routine or an errand runs this action. That learns how far it came, and decides whether its host fails.
+    is_called = False
 
     #: The play's variables.
     _variables: dict[str, Any]
@@ -207,7 +209,7 @@ class LifecycleAction(ModuleRunner):
         super().run(tmp, task_vars)
         with self._share_host_process():
             result = self._run_and_catch_errors()
-        if result.get("failed") and self.notes_failure and not (self._hides_result or self._ignores_failure):
+        if result.get("failed") and not (self.is_called or self._hides_result or self._ignores_failure):
             is_for_all = self._runs_once and self._is_in_lockstep()
             host = failure_notes.ALL_HOSTS if is_for_all else str(self._variables.get("inventory_hostname"))
             failure_notes.add(self._variables, host, result)
@@ -226,11 +228,12 @@ class LifecycleAction(ModuleRunner):
                 run_entry = self.entry or self._run_entry_file
                 return self._finish(run_entry(self._build_controller_task(resources)))
         except HostFailed as error:
-            return self._finish(self._add_failure_context(error.result))
+            result = self._finish(self._add_failure_context(error.result))
+            if self.is_called:
+                result[IS_COMPLETE] = isinstance(error, KeysFailed)
+            return result
         except KeyopsError as error:
-            return self._finish(
-                self._add_failure_context({"failed": True, "msg": str(error), "error_class": type(error).__name__})
-            )
+            return self._finish(self._add_failure_context(Failure.of_error(error).build_result()))
         except AnsibleConnectionFailure as error:
             # A playbook cannot rescue an unreachable host, and Ansible ends the run if that host is its whole batch.
             if not self._variables.get(batch_sizes.IN_BATCHES) or self._ignores_unreachable:

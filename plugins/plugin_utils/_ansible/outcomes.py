@@ -16,6 +16,7 @@ from typing import Any, Generic, TypeVar
 from ...module_utils import _errors
 from ...module_utils._protocol.common import Diff, ErrorRow, TaskResult
 from ...module_utils._protocol.step import RowT
+from .failures import Failure
 from .host_reply import HostFailed, HostReply
 
 OutcomeT = TypeVar("OutcomeT", bound="Outcome[Any]")
@@ -23,59 +24,6 @@ ErrorClasses = tuple[type[_errors.KeyopsError], ...]
 
 #: The return values that are attributes of an Outcome or of its Failure.
 _TYPED_VALUES = ("changed", "results", "diff", "warnings", "failed", "msg", "error_class")
-
-
-@dataclass(frozen=True)
-class Failure:
-    """Why an operation has failed. ``error_class`` is None if the module has not reported it, as after a kill."""
-
-    message: str
-    error_class: str | None
-
-    @classmethod
-    def of_error(cls, error: _errors.KeyopsError) -> Failure:
-        """Return the failure for an error on the controller or on the host."""
-        if isinstance(error, HostFailed):
-            return cls(str(error), error.result.get("error_class"))
-        return cls(str(error), type(error).__name__)
-
-    @classmethod
-    def of_keys(cls, errors: Mapping[str, ErrorRow]) -> Failure:
-        """Return the failure that names each of these keys; keys with the same message share it."""
-        keys_by_message: dict[str, list[str]] = {}
-        for key, error in errors.items():
-            keys_by_message.setdefault(error["message"], []).append(key)
-
-        messages = []
-        for message, keys in keys_by_message.items():
-            unnamed = [key for key in keys if key not in message]
-            messages.append(f"{', '.join(unnamed)}: {message}" if unnamed else message)
-        first_error = next(iter(errors.values()))
-        return cls(". ".join(messages), first_error["class"])
-
-    @classmethod
-    def join(cls, failures: Sequence[Failure]) -> Failure | None:
-        """Return one failure with all distinct messages and the class of the first; None if there is no failure."""
-        if not failures:
-            return None
-        messages = dict.fromkeys(failure.message for failure in failures)
-        return cls(". ".join(messages), failures[0].error_class)
-
-    def is_any_of(self, *classes: type[_errors.KeyopsError]) -> bool:
-        """Return whether it has one of these error classes, or a subclass."""
-        error_class = getattr(_errors, str(self.error_class), None)
-        return isinstance(error_class, type) and issubclass(error_class, classes)
-
-    def build_row(self) -> ErrorRow:
-        """Return it as the error of one key."""
-        return {"class": self.error_class or _errors.HostError.__name__, "message": self.message}
-
-    def build_result(self) -> TaskResult:
-        """Return the members that make a task's result a failure."""
-        result: TaskResult = {"failed": True, "msg": self.message}
-        if self.error_class is not None:
-            result["error_class"] = self.error_class
-        return result
 
 
 @dataclass(frozen=True)

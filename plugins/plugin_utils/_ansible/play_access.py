@@ -8,15 +8,26 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypedDict
 
 from ...module_utils._protocol.common import TaskResult
 from . import joined_results, vault_selection
+from .failures import FailureValues
 
 #: Takes the place of the function ``run`` in a module's entry file.
 Entry = Callable[[Any], TaskResult]
 #: Runs the action with this name and these options; see ``PlayAccess.run_module`` for the other arguments.
 RunAction = Callable[[str, dict[str, Any], Entry | None, bool], TaskResult]
+
+
+class _FileStatus(TypedDict):
+    exists: bool
+
+
+class StatResult(FailureValues):
+    """The result of ``ansible.builtin.stat``. It lacks ``stat`` after a failure."""
+
+    stat: _FileStatus
 
 
 @dataclass(frozen=True)
@@ -40,7 +51,7 @@ class PlayAccess:
     templar: Any = field(repr=False)
     variables: dict[str, Any] = field(repr=False)
     run_action: RunAction = field(repr=False)
-    stat: Callable[[str], TaskResult] = field(repr=False)
+    stat: Callable[[str], StatResult] = field(repr=False)
     warn: Callable[[str], None] = field(repr=False)
     call_site: str = ""
     are_errors_fatal: bool = False

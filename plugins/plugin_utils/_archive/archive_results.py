@@ -7,13 +7,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from ...module_utils._formats.record import Record
 from ...module_utils._protocol.common import Diff, TaskResult
 from ...module_utils._protocol.key_archive import Row
 from ...module_utils._remedies import offer
-from .._ansible.outcomes import Failure, Outcome
+from .._ansible.failures import Failure
+from .._ansible.outcomes import Outcome
 from .archive_decisions import ArchiveDecision
 
 #: The maximum number of keys that a warning names.
@@ -28,14 +29,24 @@ class Archived(Outcome[Row]):
     Attributes:
         recipients: By the ``key`` of each age identity file, the recipients of its archived identities. It is None
             without such a file, because the released result then lacks this member.
+        has_only_new_certificates: For each key that has got a record, whether nothing but its certificates is new.
     """
 
     recipients: Mapping[str, list[str]] | None = None
+    has_only_new_certificates: Mapping[str, bool] = field(default_factory=dict)
 
     def merge(self, later: Archived) -> Archived:
         """Return one outcome for two attempts, without a failure."""
         recipients = {**(self.recipients or {}), **(later.recipients or {})}
-        return replace(super().merge(later), recipients=recipients or None)
+        merged = super().merge(later)
+        return replace(merged, recipients=recipients or None, has_only_new_certificates=self.join_changes(later))
+
+    def join_changes(self, later: Archived) -> dict[str, bool]:
+        """Return ``has_only_new_certificates`` for this attempt and a later one."""
+        joined = dict(self.has_only_new_certificates)
+        for key, is_only in later.has_only_new_certificates.items():
+            joined[key] = is_only and joined.get(key, True)
+        return joined
 
     def build_result(self) -> TaskResult:
         """Return the return values of key_archive."""
@@ -107,13 +118,15 @@ def build_outcome(decisions: list[ArchiveDecision], written: dict[str, Record]) 
     """
     rows = []
     diffs = []
+    has_only_new_certificates = {}
     for decision in decisions:
         revision = written.get(decision.key_id, decision.revision)
         row = _build_row(decision, _get_reported_state(decision), revision, changed=decision.state == "seal")
         rows.append(row)
         if row["changed"]:
             diffs.append(_build_diff(row, decision.outdated))
-    return Archived(bool(diffs), rows, diffs)
+            has_only_new_certificates[row["key"]] = list(decision.outdated) == ["certificates"]
+    return Archived(bool(diffs), rows, diffs, has_only_new_certificates=has_only_new_certificates)
 
 
 def _get_reported_state(decision: ArchiveDecision) -> str:

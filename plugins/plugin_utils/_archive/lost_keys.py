@@ -26,9 +26,10 @@ from ...module_utils._formats.record import Record
 from ...module_utils._remedies import offer
 from ...module_utils._stores import spellings
 from ...module_utils._stores.location import KeyLocation
+from .._ansible.failures import Failure
 from .._ansible.host_reply import AnyHostReply, explain_malformed_reply
 from .._ansible.managed_host import ManagedHost
-from .._ansible.outcomes import Failure, OutcomeT
+from .._ansible.outcomes import OutcomeT
 from .._ledger import holdings, location_notes, records, standing
 from .._ledger.commands import format_command, format_variable, is_plain
 from .._ledger.records import ValidRevisions

@@ -7,14 +7,24 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from typing import Any, TypedDict
 
 from ...module_utils._errors import OptionError
 from .issuer_kinds import registry
 
 
+class Offer(TypedDict, total=False):
+    """The options of issuer_revocation. Only ``reason`` may be absent."""
+
+    #: As the user wrote it.
+    issuer: Any
+    certificates: list[str]
+    reason: str
+
+
 def build(
     issuer: object, to_revoke: Sequence[str], to_confirm: Sequence[str], reason: str, compromised: Collection[str]
-) -> list[dict[str, object]]:
+) -> list[Offer]:
     """Return the options of the module issuer_revocation for each reason. All certificates are PEM.
 
     Args:
@@ -27,7 +37,7 @@ def build(
     stolen = [certificate for certificate in certificates if certificate in compromised]
     others = [certificate for certificate in certificates if certificate not in compromised]
 
-    offers: list[dict[str, object]] = []
+    offers: list[Offer] = []
     if stolen:
         offers.append({"issuer": issuer, "certificates": stolen, "reason": "keyCompromise"})
     offers.append({"issuer": issuer, "certificates": others, "reason": reason})

@@ -11,9 +11,9 @@ be the one that issued the certificate.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any, cast
+from typing import TypedDict, cast
 
 from ...module_utils._errors import FormatError, KeyopsError, NotRevoked, VaultUnavailable, record_missing_library
 from ...module_utils._formats import x509_loading
@@ -36,6 +36,25 @@ class Outcome:
     state: str
     changed: bool = False
     problem: str | None = None
+
+
+class RevokedValues(TypedDict, total=False):
+    """The return values of the modules that revoke."""
+
+    results: list[RevocationRow]
+    crl: str
+    msg: str
+    #: A caller of the filter merged_revocations states that the issuer cannot revoke.
+    unsupported: bool
+    #: The kind of the issuer, if only an errand or another module can ask it.
+    waiting: str
+
+
+class Attempt(TypedDict):
+    """The PEM certificates that one CA was given, and its answer."""
+
+    certificates: list[str]
+    result: RevokedValues
 
 
 def read_leaf(text: str) -> bytes:
@@ -87,14 +106,11 @@ def _revoke_one(der: bytes, revoke: Callable[[x509.Certificate], Outcome]) -> Ou
     return revoke(certificate)
 
 
-def merge(attempts: Iterable[Mapping[str, Any]]) -> list[RevocationRow]:
+def merge(attempts: Iterable[Attempt]) -> list[RevocationRow]:
     """Merge the results of asking several CAs to revoke certificates, and return one outcome for each certificate.
 
     ``revoked`` takes precedence over ``failed``, and that over ``unknown`` (the CA does not know the certificate, or
     cannot revoke).
-
-    Args:
-        attempts: For each CA, the ``certificates`` that it was given and the ``result`` of its task.
     """
     merged: dict[str, RevocationRow] = {}
     for attempt in attempts:

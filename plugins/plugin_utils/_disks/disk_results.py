@@ -14,7 +14,8 @@ from ...module_utils._protocol.common import Diff, TaskResult
 from ...module_utils._protocol.disk_keys import Row, Slot, Volume
 from ...module_utils._remedies import offer
 from .._ansible import joined_results
-from .._ansible.outcomes import Failure, Outcome
+from .._ansible.failures import Failure
+from .._ansible.outcomes import Outcome
 from .._ledger import slot_notes
 from .._ledger.slot_notes import STALE, SlotNote
 from .host_disks import Disk, HostDisks
@@ -34,7 +35,7 @@ def build(host: str, state: HostDisks, disks: Sequence[Disk], warnings: Sequence
             all_warnings.append(escape_controls(f"{host}: {disk.item['device']}: {warning}"))
     rows += [_build_retired_row(device, changed) for device, changed in state.retired.items()]
 
-    failures = [Failure(disk.error["message"], disk.error["class"]) for disk in disks if disk.error]
+    failures = [Failure.of_row(disk.error) for disk in disks if disk.error]
     return Outcome(any(row["changed"] for row in rows), rows, diff, all_warnings, Failure.join(failures))
 
 

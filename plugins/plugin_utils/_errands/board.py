@@ -17,7 +17,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 import secrets
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -25,7 +24,7 @@ from typing import Any, TypedDict
 
 from .._ansible import run_files, run_notes
 from . import errand, kinds, order
-from .errand import Answer, Errand, HostErrand
+from .errand import Answer, DumpedErrand, Errand, HostErrand
 
 
 @dataclass(frozen=True)
@@ -45,7 +44,7 @@ class Pause:
 
 class _Posting(TypedDict):
     id: str
-    errands: list[dict[str, Any]]
+    errands: list[DumpedErrand]
     stage: int
     is_final: bool
     owes_notification: bool
@@ -55,7 +54,7 @@ class _Posting(TypedDict):
 class _Assignment(TypedDict):
     """Errands that one task performs together, and the names under which their answers are expected."""
 
-    errands: list[dict[str, Any]]
+    errands: list[DumpedErrand]
     answer_names: list[str]
 
 
@@ -138,7 +137,7 @@ class Board:
     def record_answers(self, number: int, answers: Sequence[Answer[Any]]) -> None:
         """Record an answer for each errand of an assignment."""
         for name, answer in zip(self._get_assignment(number)["answer_names"], answers, strict=True):
-            run_files.write(name, dataclasses.asdict(answer))
+            run_files.write(name, answer.dump())
 
     def collect_answers(self) -> list[Answer[Any]] | None:
         """Return the answer to each errand that the host has posted, or None if it must wait for a later round."""
@@ -152,7 +151,7 @@ class Board:
             answer = _read_answer(_name_answer(posting, index, sent))
             if answer is None and isinstance(sent, HostErrand) and sent.succeeds_silently:
                 answer = Answer()
-            answers.append(answer or Answer(problem=kinds.explain_silence(plan["runners"][index])))
+            answers.append(answer or Answer(failure=kinds.explain_silence(plan["runners"][index])))
         return answers
 
     def must_continue(self) -> bool:
@@ -235,4 +234,4 @@ def _name_answer(posting: _Posting, index: int, sent: Errand[Any]) -> str:
 
 def _read_answer(name: str) -> Answer[Any] | None:
     recorded = run_files.read(name)
-    return None if recorded is None else Answer(**recorded)
+    return None if recorded is None else Answer.load(recorded)

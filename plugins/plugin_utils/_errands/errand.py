@@ -13,10 +13,11 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar, Generic, TypedDict, TypeVar
 
-from .._ansible.play_access import PlayAccess
-from .problems import Problem
+from .._ansible.failures import Failure, FailureValues
+from .._ansible.module_calls import Call, CallResult, OptionsT, ValuesT
+from .._ansible.play_access import Entry, PlayAccess
 
 ReplyT = TypeVar("ReplyT")
 ErrandT = TypeVar("ErrandT", bound="Errand[Any]")
@@ -25,12 +26,35 @@ ErrandT = TypeVar("ErrandT", bound="Errand[Any]")
 _KINDS: dict[str, type[Errand[Any]]] = {}
 
 
+class DumpedAnswer(TypedDict):
+    """An answer on the board or in a journal."""
+
+    reply: Any
+    failure: FailureValues | None
+
+
+class DumpedErrand(TypedDict):
+    """An errand on the board."""
+
+    kind: str
+    fields: dict[str, Any]
+
+
 @dataclass(frozen=True)
 class Answer(Generic[ReplyT]):
     """The result of an errand. ``reply`` is None if it was not carried out, or has nothing to report."""
 
     reply: ReplyT | None = None
-    problem: Problem | None = None
+    failure: Failure | None = None
+
+    def dump(self) -> DumpedAnswer:
+        """Return the answer as JSON values."""
+        return DumpedAnswer(reply=self.reply, failure=self.failure.dump() if self.failure else None)
+
+    @classmethod
+    def load(cls, dumped: DumpedAnswer) -> Answer[Any]:
+        """Return the answer that ``dump`` has described."""
+        return cls(dumped["reply"], Failure.read(dumped["failure"]) if dumped["failure"] else None)
 
 
 @dataclass(frozen=True)
@@ -47,6 +71,17 @@ class Supplies:
     issuer: Any = dataclasses.field(repr=False)
     options: Mapping[str, Any] = dataclasses.field(repr=False)
     earlier_reply: Any = None
+
+    def call(
+        self,
+        call: Call[OptionsT, ValuesT],
+        options: OptionsT,
+        settings: Mapping[str, object],
+        entry: Entry | None = None,
+        fails_if_unreachable: bool = False,
+    ) -> CallResult[ValuesT]:
+        """Run a module as ``PlayAccess.run_module`` does. ``settings`` are the user's options, passed on unread."""
+        return call.read(self.play.run_module(call.module, {**settings, **options}, entry, fails_if_unreachable))
 
     def select_vault(self) -> Mapping[str, Any]:
         """Return the option ``vault`` for a module: the task's own, or else the archiver's."""
@@ -84,7 +119,7 @@ class Errand(Generic[ReplyT]):
         """Return whether a host that has finished everything else must continue because of this answer."""
         return True
 
-    def dump(self) -> dict[str, Any]:
+    def dump(self) -> DumpedErrand:
         """Return the errand as JSON values."""
         return {"kind": type(self).__name__, "fields": dataclasses.asdict(self)}
 
@@ -118,6 +153,6 @@ class HostErrand(Errand[ReplyT]):
         raise NotImplementedError
 
 
-def load(dumped: Mapping[str, Any]) -> Errand[Any]:
+def load(dumped: DumpedErrand) -> Errand[Any]:
     """Return the errand that ``Errand.dump`` has described."""
     return _KINDS[dumped["kind"]](**dumped["fields"])

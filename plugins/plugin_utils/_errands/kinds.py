@@ -13,13 +13,21 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, ClassVar, TypedDict
+from typing import TYPE_CHECKING, Any, ClassVar, TypedDict
 
 from ...module_utils._errors import HostError
-from ...module_utils._protocol.common import TaskResult
+from .._ansible.ca_inventory import InventoryCa
+from .._ansible.failures import Failure
+from .._ansible.module_calls import CallResult
 from .._certificates import ca_dependants
-from . import problems
-from .errand import Answer, CaErrand, HostErrand, Supplies
+from . import calls
+from .errand import Answer, CaErrand, HostErrand, ReplyT, Supplies
+
+if TYPE_CHECKING:
+    from ...module_utils._protocol import acme_order
+    from ...module_utils._protocol.issuer_types import IssuedRow
+    from .._certificates.revocation_offers import Offer
+    from .._certificates.revocation_outcomes import RevokedValues
 
 #: The settings of the issuer ``authority`` that are options of revoked_certificates.
 _CA_SETTINGS = ("key", "key_passphrase", "key_pin", "certificate", "records", "crl_days", "offline")
@@ -27,7 +35,7 @@ _CA_SETTINGS = ("key", "key_passphrase", "key_pin", "certificate", "records", "c
 _SIGNING_SETTINGS = (*_CA_SETTINGS, "days", "extensions", "crl_url", "ca_issuers_url", "ocsp_url")
 
 
-def _select_options(supplies: Supplies, names: Sequence[str]) -> dict[str, Any]:
+def _select_settings(supplies: Supplies, names: Sequence[str]) -> dict[str, Any]:
     """Return some settings of the errand's CA, and the vault, as options of a module."""
     settings = supplies.issuer["authority"]
     options = {name: settings[name] for name in names if name in settings}
@@ -35,7 +43,7 @@ def _select_options(supplies: Supplies, names: Sequence[str]) -> dict[str, Any]:
 
 
 @dataclass(frozen=True, kw_only=True)
-class SignCsr(CaErrand[Mapping[str, Any]]):
+class SignCsr(CaErrand["IssuedRow"]):
     """Have a CA sign a CSR. The reply is its row of signed_certificates, which may be a refusal.
 
     Attributes:
@@ -47,24 +55,26 @@ class SignCsr(CaErrand[Mapping[str, Any]]):
     may_be_declared: bool
 
     @classmethod
-    def perform(cls, errands: Sequence[SignCsr], supplies: Supplies) -> Sequence[Answer[Mapping[str, Any]]]:
+    def perform(cls, errands: Sequence[SignCsr], supplies: Supplies) -> Sequence[Answer[IssuedRow]]:
         from .._tasks import signed_certificates
 
         play = supplies.play
         csrs = list(dict.fromkeys(errand.csr for errand in errands))
-        options = _select_options(supplies, _SIGNING_SETTINGS)
-        options["requests"] = csrs
-        options["renewals"] = [errand.csr for errand in errands if errand.is_renewal]
-        options["possession_verified"] = True  # key_certificate has challenged each key that cannot sign
-        options["on_refusal"] = "skip"
+        options = calls.SigningOptions(
+            requests=csrs,
+            renewals=[errand.csr for errand in errands if errand.is_renewal],
+            possession_verified=True,  # key_certificate has challenged each key that cannot sign
+            on_refusal="skip",
+        )
+        settings = _select_settings(supplies, _SIGNING_SETTINGS)
         if "policy" in supplies.options:
-            options["policy"] = supplies.options["policy"]
+            settings["policy"] = supplies.options["policy"]
         entry = partial(signed_certificates.run_at_declared_ca, play) if errands[0].may_be_declared else None
-        result = play.run_module("signed_certificates", options, entry, fails_if_unreachable=True)
+        result = supplies.call(calls.SIGN, options, settings, entry, fails_if_unreachable=True)
 
-        rows = dict(zip(csrs, result.get("results") or (), strict=False))
-        failure = problems.read(result)
-        return [Answer(rows[errand.csr]) if errand.csr in rows else Answer(problem=failure) for errand in errands]
+        rows = dict(zip(csrs, result.values.get("results") or (), strict=False))
+        failure = result.failure or Failure()
+        return [Answer(rows[errand.csr]) if errand.csr in rows else Answer(failure=failure) for errand in errands]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -83,109 +93,123 @@ class RenewCrl(CaErrand[None]):
 
     @classmethod
     def perform(cls, errands: Sequence[RenewCrl], supplies: Supplies) -> Sequence[Answer[None]]:
-        options = _select_options(supplies, _CA_SETTINGS)
-        options["days"] = errands[0].days
-        options["create_crl"] = False
-        result = supplies.play.run_module("revoked_certificates", options)
-        return [Answer(problem=problems.find(result))]
+        options = calls.CrlOptions(days=errands[0].days, create_crl=False)
+        result = supplies.call(calls.UPDATE_CRL, options, _select_settings(supplies, _CA_SETTINGS))
+        return [Answer(failure=result.failure)]
 
     def is_news(self, answer: Answer[None]) -> bool:
-        return bool(answer.problem or ca_dependants.list_waiting(self.dependants, finished_level=0))
+        return bool(answer.failure or ca_dependants.list_waiting(self.dependants, finished_level=0))
+
+
+def describe_revocations(result: CallResult[RevokedValues]) -> RevokedValues:
+    """Return what an issuer has answered, even after a failure, without its list of all revoked serial numbers."""
+    return {
+        "results": result.values.get("results") or [],
+        "crl": result.values.get("crl", ""),
+        "msg": result.failure.message if result.failure else "",
+    }
+
+
+def read_revocations(answer: Answer[RevokedValues]) -> RevokedValues:
+    """Return the reply of an errand that revokes, or else why it has none."""
+    return answer.reply or {"msg": answer.failure.message if answer.failure else ""}
 
 
 @dataclass(frozen=True, kw_only=True)
-class RevokeCertificates(CaErrand[TaskResult]):
-    """Have a CA revoke certificates. The reply is the result of revoked_certificates, even after a failure."""
+class RevokeCertificates(CaErrand["RevokedValues"]):
+    """Have a CA revoke certificates."""
 
     certificates: Sequence[str]
     reason: str | None
 
     @classmethod
-    def perform(cls, errands: Sequence[RevokeCertificates], supplies: Supplies) -> Sequence[Answer[TaskResult]]:
+    def perform(cls, errands: Sequence[RevokeCertificates], supplies: Supplies) -> Sequence[Answer[RevokedValues]]:
         [errand] = errands
-        options = _select_options(supplies, _CA_SETTINGS)
-        options["certificates"] = errand.certificates
+        options = calls.CrlOptions(certificates=errand.certificates)
         if errand.reason:
             options["reason"] = errand.reason
-        result = supplies.play.run_module("revoked_certificates", options)
-        return [Answer({name: result[name] for name in ("results", "msg", "crl") if name in result})]
+        result = supplies.call(calls.UPDATE_CRL, options, _select_settings(supplies, _CA_SETTINGS))
+        return [Answer(describe_revocations(result))]
 
 
 @dataclass(frozen=True, kw_only=True)
-class RevokeAtDeclaredCa(CaErrand[TaskResult]):
-    """Do as ``RevokeCertificates`` at a CA that need not be an issuer. ``ca`` has the fields of an ``InventoryCa``."""
+class _DeclaredCaErrand(CaErrand[ReplyT]):
+    """An errand to any CA of the inventory, which need not be an issuer.
+
+    Attributes:
+        ca: The fields of an ``InventoryCa``, which lead to its secrets in the variables of any host.
+    """
 
     ca: Mapping[str, Any]
+
+    def _prepare(self, supplies: Supplies) -> tuple[InventoryCa, dict[str, object]]:
+        """Return the CA, and its public settings with the vault."""
+        ca = InventoryCa(**self.ca)
+        settings = {name: value for name, value in ca.options.items() if value not in (None, "")}
+        return ca, {**settings, **supplies.select_vault()}
+
+
+@dataclass(frozen=True, kw_only=True)
+class RevokeAtDeclaredCa(_DeclaredCaErrand["RevokedValues"]):
+    """Have a CA revoke those of some certificates that it has issued."""
+
     certificates: Sequence[str]
     reason: str
 
     @classmethod
-    def perform(cls, errands: Sequence[RevokeAtDeclaredCa], supplies: Supplies) -> Sequence[Answer[TaskResult]]:
-        from .._ansible.ca_inventory import InventoryCa
+    def perform(cls, errands: Sequence[RevokeAtDeclaredCa], supplies: Supplies) -> Sequence[Answer[RevokedValues]]:
         from .._tasks import revoked_certificates
 
         [errand] = errands
-        ca = InventoryCa(**errand.ca)
-        options = {name: value for name, value in ca.options.items() if value not in (None, "")}
-        options.update(supplies.select_vault(), certificates=errand.certificates, reason=errand.reason)
+        ca, settings = errand._prepare(supplies)
+        options = calls.CrlOptions(certificates=errand.certificates, reason=errand.reason)
         entry = partial(revoked_certificates.revoke_at_declared_ca, supplies.play, ca)
-        result = supplies.play.run_module("revoked_certificates", options, entry)
-        return [Answer({name: result[name] for name in ("results", "msg", "crl") if name in result})]
+        return [Answer(describe_revocations(supplies.call(calls.UPDATE_CRL, options, settings, entry)))]
 
 
 @dataclass(frozen=True, kw_only=True)
-class ReadTrust(CaErrand[Mapping[str, Any]]):
+class ReadTrust(_DeclaredCaErrand[Mapping[str, Any]]):
     """Read a CA's certificates and CRLs for its members. The reply has the fields of a ``CaReport``.
 
     Attributes:
-        ca: The fields of an ``InventoryCa``, which lead to its secrets in the variables of any host.
         renews: Whether the CA first signs the CRLs that are due.
     """
 
     has_common_answer: ClassVar[bool] = True
 
-    ca: Mapping[str, Any]
     renews: bool
 
     @classmethod
     def perform(cls, errands: Sequence[ReadTrust], supplies: Supplies) -> Sequence[Answer[Mapping[str, Any]]]:
-        from .._ansible.ca_inventory import InventoryCa
         from .._tasks import revoked_certificates
 
-        ca = InventoryCa(**errands[0].ca)
-        options = {name: value for name, value in ca.options.items() if value not in (None, "")}
-        options.update(supplies.select_vault())
+        ca, settings = errands[0]._prepare(supplies)
         entry = partial(revoked_certificates.report_to_members, supplies.play, ca, errands[0].renews)
-        result = supplies.play.run_module("revoked_certificates", options, entry)
-        return [Answer(result.get("report"), problems.find(result))]
+        result = supplies.call(calls.READ_TRUST, calls.CrlOptions(), settings, entry)
+        return [Answer(result.values.get("report"), result.failure)]
 
 
 @dataclass(frozen=True, kw_only=True)
-class RenewNeededCrl(CaErrand[TaskResult]):
-    """Have a declared CA renew its CRLs if it has one of some keys. The reply has its ``ca_ids``, or its ``absence``.
+class RenewNeededCrl(_DeclaredCaErrand[calls.NeededCrlValues]):
+    """Have a CA renew its CRLs if it has one of some keys.
 
     Attributes:
-        ca: As in ``ReadTrust``.
         needed: The identifiers of those keys.
     """
 
-    ca: Mapping[str, Any]
     needed: Sequence[str]
 
     @classmethod
-    def perform(cls, errands: Sequence[RenewNeededCrl], supplies: Supplies) -> Sequence[Answer[TaskResult]]:
-        from .._ansible.ca_inventory import InventoryCa
+    def perform(cls, errands: Sequence[RenewNeededCrl], supplies: Supplies) -> Sequence[Answer[calls.NeededCrlValues]]:
         from .._tasks import revoked_certificates
 
-        ca = InventoryCa(**errands[0].ca)
+        ca, settings = errands[0]._prepare(supplies)
         needed = {ca_id for errand in errands for ca_id in errand.needed}
-        options = {name: value for name, value in ca.options.items() if value not in (None, "")}
-        options.update(supplies.select_vault(), create_crl=False)
-        options["days"] = 1  # with any value, the CA reports its dates
+        options = calls.CrlOptions(create_crl=False, days=1)  # with any number of days, the CA reports its dates
         entry = partial(revoked_certificates.renew_if_needed, supplies.play, ca, needed)
-        result = supplies.play.run_module("revoked_certificates", options, entry)
-        reply: TaskResult = {name: result[name] for name in ("ca_ids", "absence") if name in result}
-        return [Answer(reply, problems.find(result))] * len(errands)
+        result = supplies.call(calls.RENEW_NEEDED_CRL, options, settings, entry)
+        reply = calls.NeededCrlValues(ca_ids=result.values.get("ca_ids", []), absence=result.values.get("absence", ""))
+        return [Answer(reply, result.failure)] * len(errands)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -199,7 +223,8 @@ class FindCaCertificate(CaErrand[bool]):
     @classmethod
     def perform(cls, errands: Sequence[FindCaCertificate], supplies: Supplies) -> Sequence[Answer[bool]]:
         result = supplies.play.stat(errands[0].path)
-        return [Answer(bool(result.get("stat", {}).get("exists")), problems.find(result))]
+        failure = Failure.find(result)
+        return [Answer(failure is None and result["stat"]["exists"], failure)]
 
 
 def _describe_issuer_failure(message: str) -> str:
@@ -237,11 +262,11 @@ class DnsOrders(TypedDict):
     """The ACME orders of one host at one server."""
 
     #: The rows of acme_order.
-    orders: list[Mapping[str, Any]]
+    orders: list[acme_order.Row]
     #: The TXT records to publish, and later to withdraw.
-    records: list[Mapping[str, str]]
+    records: list[acme_order.Challenge]
     #: The rows of acme_certificates; empty unless it has run.
-    results: list[Mapping[str, Any]]
+    results: list[IssuedRow]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -259,7 +284,7 @@ class OrderWithDns(HostErrand[DnsOrders]):
     succeeds_silently: ClassVar[bool] = False
 
     path: str
-    orders: Sequence[Mapping[str, Any]]
+    orders: Sequence[acme_order.OrderItem]
 
     @classmethod
     def perform(cls, errands: Sequence[OrderWithDns], supplies: Supplies) -> Sequence[Answer[DnsOrders]]:
@@ -268,22 +293,23 @@ class OrderWithDns(HostErrand[DnsOrders]):
         if supplies.earlier_reply is None:
             return [errand._create_orders(supplies)]
         reply: DnsOrders = supplies.earlier_reply
-        options = {"acme": supplies.issuer["acme"], "orders": reply["orders"]}
-        result = supplies.play.run_module("acme_certificates", options)
-        reply["results"] = result.get("results") or []
-        return [Answer(reply, problems.find(result))]
+        options = calls.AcmeOptions(acme=supplies.issuer["acme"], orders=reply["orders"])
+        result = supplies.call(calls.COMPLETE_ORDERS, options, {})
+        reply["results"] = result.values.get("results") or []
+        return [Answer(reply, result.failure)]
 
     def describe_failure(self, message: str) -> str:
         return f"the challenges were not published: {_describe_issuer_failure(message)}"
 
     def _create_orders(self, supplies: Supplies) -> Answer[DnsOrders]:
-        result = supplies.play.run_module("acme_order", {"acme": supplies.issuer["acme"], "orders": self.orders})
-        if not result.get("changed"):  # otherwise acme_certificates reports the orders that were refused
-            return Answer(problem=problems.read(result))
-        records: list[Mapping[str, str]] = []
-        for row in result["results"]:
+        options = calls.AcmeOptions(acme=supplies.issuer["acme"], orders=self.orders)
+        result = supplies.call(calls.CREATE_ORDERS, options, {})
+        if not result.changed:  # otherwise acme_certificates reports the orders that were refused
+            return Answer(failure=result.failure or Failure())
+        records: list[acme_order.Challenge] = []
+        for row in result.values["results"]:
             records += [record for record in row["challenges"] if record not in records]
-        return Answer(DnsOrders(orders=result["results"], records=records, results=[]))
+        return Answer(DnsOrders(orders=result.values["results"], records=records, results=[]))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -295,13 +321,20 @@ class WithdrawChallenges(_UserTasks):
         return f"its ACME challenges are still published; remove them from the DNS, and correct dns_tasks ({cause})"
 
 
+class CertificateToRevoke(TypedDict):
+    """The variable ``keyops_to_revoke``."""
+
+    certificate: str
+    serial: str
+    reason: str
+
+
 @dataclass(frozen=True, kw_only=True)
 class RunRevocationTasks(HostErrand[None]):
     """Run the user's tasks that revoke one certificate, on the controller. ``perform`` follows if they succeed.
 
     Attributes:
         path: The task file.
-        to_revoke: The variable ``keyops_to_revoke``.
     """
 
     task_file: ClassVar[str] = "run_revocation_tasks.yml"
@@ -311,7 +344,7 @@ class RunRevocationTasks(HostErrand[None]):
     has_common_answer: ClassVar[bool] = True
 
     path: str
-    to_revoke: Mapping[str, str]
+    to_revoke: CertificateToRevoke
 
     @classmethod
     def perform(cls, errands: Sequence[RunRevocationTasks], supplies: Supplies) -> Sequence[Answer[None]]:
@@ -319,12 +352,15 @@ class RunRevocationTasks(HostErrand[None]):
         from .._tasks import issuer_revocation
 
         [errand] = errands
-        options = {"issuer": supplies.issuer, **supplies.select_vault()}
-        options["certificates"] = [errand.to_revoke["certificate"]]
-        options["reason"] = errand.to_revoke["reason"]
-        result = supplies.play.run_module("issuer_revocation", options, issuer_revocation.record_revoked)
-        if result.get("failed"):
-            supplies.play.warn(f"a certificate was revoked, but the vault does not note that yet: {result.get('msg')}")
+        offer: Offer = {
+            "issuer": supplies.issuer,
+            "certificates": [errand.to_revoke["certificate"]],
+            "reason": errand.to_revoke["reason"],
+        }
+        result = supplies.call(calls.REVOKE_AT_ISSUER, offer, supplies.select_vault(), issuer_revocation.record_revoked)
+        if result.failure:
+            cause = result.failure.message
+            supplies.play.warn(f"a certificate was revoked, but the vault does not note that yet: {cause}")
         return [Answer()]
 
     def describe_failure(self, message: str) -> str:
@@ -350,7 +386,7 @@ class Notify(HostErrand[None]):
         return f"keyops_rotation_notify or a handler failed ({message or 'see above'})"
 
 
-def explain_silence(runner: str) -> problems.Problem:
-    """Return the problem of an errand whose task has failed without an answer."""
+def explain_silence(runner: str) -> Failure:
+    """Return the failure of an errand whose task has failed without an answer."""
     message = f"{runner} was to submit the request to the CA, but has failed. Correct its error, or run without it"
-    return problems.of_error(HostError(message))
+    return Failure.of_error(HostError(message))

@@ -12,9 +12,8 @@ from typing import Any, TypedDict
 
 from ...module_utils._errors import HostError, KeyopsError
 from ...module_utils._formats.names import escape_controls
-from .._ansible import quoted_variables
+from .._ansible.failures import Failure
 from .._ansible.lifecycle_action import HostUnreachable
-from . import problems
 from .board import Board
 from .errand import Answer, CaErrand, HostErrand, Supplies
 
@@ -80,12 +79,12 @@ def perform(board: Board, number: int, supplies: Supplies) -> None:
     try:
         answers = type(errands[0]).perform(errands, supplies)
     except KeyopsError as error:
-        answers = [Answer(supplies.earlier_reply, problems.of_error(error))] * len(errands)
+        answers = [Answer(supplies.earlier_reply, Failure.of_error(error))] * len(errands)
     except HostUnreachable as error:
-        answers = [Answer(supplies.earlier_reply, problems.of_error(HostError(str(error))))] * len(errands)
+        answers = [Answer(supplies.earlier_reply, Failure.of_error(HostError(str(error))))] * len(errands)
     board.record_answers(number, answers)
     first = errands[0]
-    if isinstance(first, CaErrand) and any(answer.problem for answer in answers):
+    if isinstance(first, CaErrand) and any(answer.failure for answer in answers):
         supplies.play.warn(escape_controls(f"Not done: {first.label}. The hosts that need it report the cause."))
 
 
@@ -94,9 +93,7 @@ def record_failure(board: Board, number: int, failed_result: Mapping[str, Any], 
     [errand] = board.read_assignment(number)
     if not isinstance(errand, HostErrand):
         raise TypeError(f"{type(errand).__name__} has no tasks that can fail")
-    problem = problems.read({"error_class": failed_result.get("error_class")})
-    message = ""
-    if not (is_hidden or failed_result.get("_ansible_no_log")):
-        message = quoted_variables.hide(str(failed_result.get("msg") or ""))
-    problem["msg"] = errand.describe_failure(message)
-    board.record_answers(number, [Answer(board.read_reply(number), problem)])
+    cause = Failure.read(failed_result)
+    message = "" if is_hidden or failed_result.get("_ansible_no_log") else cause.message
+    failure = Failure(errand.describe_failure(message), cause.error_class)
+    board.record_answers(number, [Answer(board.read_reply(number), failure)])

@@ -5,10 +5,10 @@
 """Declare the options of an item of ``keyops_keys``, each with the modules that consume it.
 
 This is the only list of these options. Validation and the selection for each module (declared_keys.py) read it,
-and tests/lib/page_tables.py generates the roles' argument specs and docs/reference/keys.md from it.
+and tests/lib/page_tables.py generates docs/reference/keys.md and schemas/inventory.schema.json from it.
 test_key_schema.py checks that every option reaches each of its consumers.
 
-The roles' argument specs only describe the options. As suboptions, Ansible would validate them itself and print
+The roles' argument specs only refer to that page. Ansible would validate suboptions itself, and print
 passphrases in its error messages.
 """
 

@@ -13,6 +13,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from ...module_utils._protocol.key_certificate import WaitingRow, get_declared_key
+
 UNKNOWN = "(from facts)"
 #: The options, of an item or of its ``request``, that may depend on facts.
 OPTIONS = ("names", "subject", "subject_alt_name")
@@ -42,10 +44,10 @@ def fill(item: Mapping[str, Any], names: Names) -> dict[str, Any]:
     return filled
 
 
-def add_to_rows(rows: Iterable[dict[str, Any]], names_by_key: Mapping[str, Names]) -> None:
+def add_to_rows(rows: Iterable[WaitingRow], names_by_key: Mapping[str, Names]) -> None:
     """Add its key's names to each row of a CSR that waits for further tasks, which validate it against them."""
     for row in rows:
-        names = names_by_key.get(row.get("declared_key", row["key"]))
+        names = names_by_key.get(get_declared_key(row))
         if names:
             row["names"] = names
 

@@ -48,9 +48,10 @@ from ...module_utils._protocol.common import ErrorRow, TaskResult
 from ...module_utils._remedies import offer
 from ...module_utils._rotation import issued_files
 from ...module_utils._usage.usages import EXTENDED_KEY_USAGES
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostReply, explain_malformed_reply
 from .._ansible.managed_host import KeyJob, ManagedHost
-from .._ansible.outcomes import Failure, Outcome
+from .._ansible.outcomes import Outcome
 from .._certificates import (
     certificate_failures,
     certificate_plans,
@@ -575,7 +576,7 @@ def _build_outcome(host: ManagedHost, plans: Sequence[CertificatePlan], task_war
         rows=rows,
         diff=diff,
         warnings=list(dict.fromkeys(warnings)),
-        failure=Failure(error["message"], error["class"]) if error else None,
+        failure=Failure.of_row(error) if error else None,
         waiting=waiting,
         installed={} if host.check_mode else _list_installed(plans),
     )

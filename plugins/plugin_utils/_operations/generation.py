@@ -39,9 +39,10 @@ from ...module_utils._protocol.removal import CheckedKey
 from ...module_utils._stores.age import item_options as age_options
 from ...module_utils._stores.location import KeyLocation
 from .._ansible import hsm_keys
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostReply, add_warnings, explain_malformed_reply
 from .._ansible.managed_host import KeyJob, ManagedHost, Placement
-from .._ansible.outcomes import Failure, Outcome
+from .._ansible.outcomes import Outcome
 from .._archive import displaced_keys, layered_archives, lost_keys
 from .._ledger import replaced_keys, signing_register, standing
 from .._ledger.entries import key_notes, observed_keys, token_users

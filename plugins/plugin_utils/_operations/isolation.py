@@ -21,8 +21,9 @@ from typing import Any, Generic, TypeVar
 from ...module_utils import _errors
 from ...module_utils._protocol.common import ErrorRow
 from ...module_utils._stores.location import KeyLocation
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed
-from .._ansible.outcomes import ErrorClasses, Failure, Outcome, OutcomeT
+from .._ansible.outcomes import ErrorClasses, Outcome, OutcomeT
 
 #: An item of any module's option ``keys``.
 ItemT = TypeVar("ItemT", bound=Mapping[str, Any])
@@ -150,7 +151,7 @@ def _is_fatal(failure: Failure, fatal: ErrorClasses) -> bool:
     """Return whether a failure stops all keys. A library that lacks one algorithm still serves the others."""
     if failure.is_any_of(_errors.AlgorithmUnavailable):
         return False
-    return failure.error_class is None or failure.is_any_of(*fatal)
+    return not failure.error_class or failure.is_any_of(*fatal)
 
 
 def _blame(outcome: Outcome[Any], failure: Failure, batch: Sequence[ItemT]) -> dict[str, ErrorRow]:

@@ -13,8 +13,8 @@ from ...module_utils._export import export_failures
 from ...module_utils._export.export_failures import ExportFailures
 from ...module_utils._formats import canonical
 from ...module_utils._protocol.key_export import ExportItem, FactsRow, Failures, Row
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, explain_malformed_reply
-from .._ansible.outcomes import Failure
 
 
 def add_reported(failures: ExportFailures, reply: Failures, export_count: int) -> None:
@@ -34,7 +34,7 @@ def add_reported(failures: ExportFailures, reply: Failures, export_count: int) -
 
 def join_by_class(items: Sequence[ExportItem], failures: ExportFailures) -> list[KeyopsError]:
     """Return one error for each class among the failures, in the order of the exports."""
-    messages_by_class: dict[str | None, dict[int, str]] = {}
+    messages_by_class: dict[str, dict[int, str]] = {}
     for position, error in sorted(failures.errors.items()):
         messages_by_class.setdefault(Failure.of_error(error).error_class, {})[position] = str(error)
     errors: list[KeyopsError] = []

@@ -11,8 +11,8 @@ from types import TracebackType
 from ...module_utils._errors import HostError, KeyopsError, VaultError
 from ...module_utils._protocol.common import ErrorRow
 from ...module_utils._remedies import offer
+from .._ansible.failures import Failure
 from .._ansible.lifecycle_action import HostUnreachable
-from .._ansible.outcomes import Failure
 from .people_run import PeopleRun
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 
 from ...module_utils._formats.names import escape_controls, join_first
 from ...module_utils._protocol import _people_keys as protocol
-from .._ansible.outcomes import Failure
+from .._ansible.failures import Failure
 from .._ledger.commands import format_command, format_variable
 from .._ledger.person import FOR_DEVICES, Cause, Delivery, Person
 from .._status import delivery_steps
@@ -56,6 +56,13 @@ def count(run: PeopleRun) -> protocol.Totals:
         files=sum(len(delivery.waiting_files) for delivery in ready),
         pages=sum(delivery.page in delivery.waiting for delivery in ready),
     )
+
+
+def count_awaited(run: PeopleRun) -> protocol.Awaited:
+    """Return how many people wait for a CA, and how many for the agents."""
+    unfinished = [(person, delivery) for person, delivery in run.list_deliveries() if delivery.is_in_progress]
+    histories = {person.id for person, delivery in unfinished if delivery.is_history}
+    return protocol.Awaited(pending=len(_list_pending(run)), histories=len(histories))
 
 
 def _count_changed(run: PeopleRun) -> int:

@@ -26,7 +26,8 @@ from ...module_utils._protocol.key_certificate import KeyItem
 from ...module_utils._protocol.provisioned_keys import ItemsByModule, NewKeyCheck
 from ...module_utils._remedies import offer
 from ...module_utils._rotation import rotation_files
-from .._ansible.outcomes import Failure, OutcomeT, build_error_row
+from .._ansible.failures import Failure
+from .._ansible.outcomes import OutcomeT, build_error_row
 from .._certificates import issuers
 from .._certificates.issuer_kinds import registry
 from .._certificates.issuer_kinds.issuer import CheckContext, SubjectKey
@@ -251,7 +252,7 @@ def report_final_paths(outcome: PassOutcome, staged_paths: Mapping[str, str]) ->
     """Make the rows name each staged key by its final path. A waiting CSR keeps both paths."""
     final_paths: dict[str | None, str] = {staged_path: key for key, staged_path in staged_paths.items()}
     for waiting in outcome.waiting:
-        waiting["declared_key"] = final_paths.get(waiting["key"], waiting["key"])
+        waiting["declared_key"] = str(final_paths.get(waiting["key"], waiting["key"]))
     for operation in outcome.list_all():
         for row in operation.rows:
             for member in ("key", "certificate"):

@@ -19,9 +19,10 @@ from ...module_utils._protocol import key_services
 from ...module_utils._protocol.common import ErrorRow
 from ...module_utils._protocol.provisioned_keys import HeldKey, ItemsByModule, Preparation
 from ...module_utils._rotation import rotation_files
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostReply
 from .._ansible.managed_host import ManagedHost
-from .._ansible.outcomes import Failure, Outcome
+from .._ansible.outcomes import Outcome
 from .._archive import lost_keys
 from . import first_certificates, item_mistakes
 from .pass_results import PassOutcome

@@ -8,15 +8,62 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, TypedDict
 
 from ...module_utils._errors import KeyLost
-from ...module_utils._protocol import csr, key_certificate, private_key
+from ...module_utils._protocol import csr, disk_keys, key_archive, key_certificate, private_key
 from ...module_utils._protocol.common import ErrorRow, TaskResult
-from .._ansible.outcomes import Failure, Outcome, OutcomeT
+from .._ansible.failures import Failure, FailureValues
+from .._ansible.outcomes import Outcome, OutcomeT
 from .._archive.archive_results import Archived
 from .._operations.certification import Certified
 from .._operations.isolation import Isolated
+from .ca_order import UncheckedCa
+
+
+class GeneratedValues(FailureValues, total=False):
+    """The result of private_key."""
+
+    results: list[private_key.Row]
+
+
+class ArchivedValues(FailureValues, total=False):
+    """The result of key_archive."""
+
+    results: list[key_archive.Row]
+
+
+class RequestedValues(FailureValues, total=False):
+    """The result of csr."""
+
+    results: list[csr.Row]
+
+
+class CertifiedValues(FailureValues, total=False):
+    """The result of key_certificate."""
+
+    results: list[key_certificate.Row]
+    waiting: list[key_certificate.WaitingRow]
+
+
+class ProvisionedValues(TypedDict, total=False):
+    """The return values of provisioned_keys. Each is omitted if the task has not come that far, or it is empty."""
+
+    generated: GeneratedValues
+    archived: ArchivedValues
+    requested: RequestedValues
+    certified: CertifiedValues
+    disks: list[disk_keys.Row]
+    failed_keys: list[str]
+    key_errors: dict[str, ErrorRow]
+    without_request: list[str]
+    unchecked_cas: list[UncheckedCa]
+    staged: list[str]
+    services_outdated: bool
+    has_trust_files: bool
+    changed_keys: list[str]
+    #: The keys in whose existing archive records nothing but the certificates has changed.
+    _only_new_certificates: list[str]
 
 
 @dataclass
@@ -80,6 +127,7 @@ def merge_archives(first: Archived, second: Archived) -> Archived:
         diff=[*first.diff, *second.diff],
         warnings=list(dict.fromkeys([*first.warnings, *second.warnings])),
         failure=second.failure or first.failure,
+        has_only_new_certificates=first.join_changes(second),
     )
 
 
@@ -108,8 +156,7 @@ def build_result(outcome: PassOutcome) -> TaskResult:
     failure = Failure.join(_select_failures(outcomes))
     if failure:
         result.update(failure.build_result())
-        result["failed_keys"] = sorted(outcome.errors)
-        result["key_errors"] = outcome.errors
+        result.update(ProvisionedValues(failed_keys=sorted(outcome.errors), key_errors=outcome.errors))
     return result
 
 

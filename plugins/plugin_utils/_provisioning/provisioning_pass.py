@@ -31,9 +31,10 @@ from ...module_utils._protocol import csr, key_archive, key_certificate, key_ser
 from ...module_utils._protocol.common import Presealing, RecoveryGroupOptions
 from ...module_utils._protocol.provisioned_keys import ItemsByModule
 from ...module_utils._stores.location import KeyLocation, can_be_shared
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostReply
 from .._ansible.managed_host import ManagedHost, Placement
-from .._ansible.outcomes import ErrorClasses, Failure, Outcome
+from .._ansible.outcomes import ErrorClasses, Outcome
 from .._archive import layered_archives, lost_keys
 from .._archive.archive_results import Archived
 from .._archive.sealer import Sealer

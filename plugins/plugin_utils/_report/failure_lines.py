@@ -15,7 +15,7 @@ import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 
 from ...module_utils._formats.names import escape_controls
-from ...module_utils._protocol.common import ErrorRow
+from .._ansible.failures import Failure
 
 _INDENT = "  "
 _WIDTH = 100
@@ -27,36 +27,36 @@ _COMMAND = "ansible-playbook "
 _BREAK = re.compile(r"(?:(?<=[^.]\.)|(?<=\.\))|(?<=;)) (?![^(]{0,200}\))")
 
 #: By host and key.
-_Errors = Mapping[tuple[str, str], Sequence[ErrorRow]]
+_Errors = Mapping[tuple[str, str], Sequence[Failure]]
 
 
 def drop_repeated(errors: _Errors) -> _Errors:
     """Return the errors without those whose message is part of another one of that host. The first of equals stays."""
-    kept: dict[tuple[str, str], list[ErrorRow]] = {name: [] for name in errors}
+    kept: dict[tuple[str, str], list[Failure]] = {name: [] for name in errors}
     located = []
     for name, rows in errors.items():
         located += [(name, row) for row in rows]
 
     messages_by_host: dict[str, list[str]] = {}
-    for (host, key), error in sorted(located, key=lambda pair: -len(pair[1]["message"])):
+    for (host, key), error in sorted(located, key=lambda pair: -len(pair[1].message)):
         messages = messages_by_host.setdefault(host, [])
-        if not any(error["message"] in message for message in messages):
-            messages.append(error["message"])
+        if not any(error.message in message for message in messages):
+            messages.append(error.message)
             kept[host, key].append(error)
     return kept
 
 
-def format_errors(errors: Sequence[ErrorRow], key: str) -> list[str]:
+def format_errors(errors: Sequence[Failure], key: str) -> list[str]:
     """Return indented lines with the errors' messages, and then their classes. The line above them names ``key``."""
     lines: list[str] = []
     for error in errors:
-        lines += _split_message(error["message"].removeprefix(f"{key}: "))
+        lines += _split_message(error.message.removeprefix(f"{key}: "))
 
     if len(lines) > _MAX_LINES:  # a message begins with the cause and ends with the remedy
         half = _MAX_LINES // 2
         lines = [*lines[:half], f"({len(lines) - _MAX_LINES} more line(s) are in the task's error)", *lines[-half:]]
 
-    classes = sorted({error["class"] for error in errors if error["class"]})
+    classes = sorted({error.error_class for error in errors if error.error_class})
     if classes:
         lines.append(escape_controls(f"Error class: {', '.join(classes)}"))
     return [_INDENT + shorten(line, _MAX_LINE_LENGTH) for line in lines]

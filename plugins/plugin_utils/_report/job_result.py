@@ -13,22 +13,26 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
-from typing import Any, Literal
+from dataclasses import asdict, dataclass, field, replace
+from typing import TYPE_CHECKING, Final, Literal, cast
 
 from ...module_utils._errors import HostError, KeyLost, QuorumNotReached, VaultRolledBack
 from ...module_utils._formats.names import escape_controls
 from ...module_utils._protocol.archive_status import Status
-from ...module_utils._protocol.common import ErrorRow
 from ...module_utils._statements.codec import Head
-from .._ansible import quoted_variables
+from .._ansible.failures import Failure
 from .._audit.finding_kinds import SEVERITIES
 from .._status import screen
 from .._status.volume_states import FAILING
 from .failure_lines import shorten
-from .key_outcomes import Outcome, read_outcomes
+from .key_outcomes import KeyOutcome, read_outcomes
 from .play_hosts import Host
 
+if TYPE_CHECKING:
+    from .registered import PeopleResult
+
+_PEOPLE_TOTALS: Final = ("listed", "with_keys", "left", "changed", "files", "pages")
+_AUDIT_TOTALS: Final = ("hosts", "hosts_audited", "keys", "accepted")
 _MAX_FAILURES = 25
 _MAX_NAME_LENGTH = 300
 _MAX_REMEDY_LENGTH = 1_500
@@ -37,15 +41,11 @@ _SEE_OUTPUT = "See the job's output."
 _WITHIN_DELIMITER = re.compile(r"(?<=\{)(?=[{%#])|(?<=[}%#])(?=\})|(?<=#)(?=jinja2)")
 _PIN = re.compile(r"(?<=pin-value=)[^&;]+", re.IGNORECASE)
 
+#: The playbooks whose result needs only the variables of the task's own host.
+OF_ONE_HOST = ("audit", "status")
 
-@dataclass(frozen=True)
-class Failure:
-    """An item of ``failed_keys``. What is unknown or does not apply is empty."""
-
-    host: str
-    key: str
-    error_class: str
-    remedy: str
+#: Failures, each with its host. That is empty if none applies.
+Failures = list[tuple[str, Failure]]
 
 
 @dataclass
@@ -55,7 +55,7 @@ class JobResult:
     playbook: str
     outcome: Literal["done", "waiting", "failed"]
     counts: dict[str, int] = field(default_factory=dict)
-    failures: list[Failure] = field(default_factory=list)
+    failures: Failures = field(default_factory=list)
     request_id: str | None = None
 
     def export(self, head: Head | None) -> dict[str, object]:
@@ -64,18 +64,18 @@ class JobResult:
             "playbook": self.playbook,
             "outcome": self.outcome,
             "counts": {"failures": len(self.failures), **self.counts},
-            "failed_keys": [_export_failure(failure) for failure in self.failures[:_MAX_FAILURES]],
+            "failed_keys": [_export_failure(host, failure) for host, failure in self.failures[:_MAX_FAILURES]],
             "request_id": _sanitize(self.request_id or "", _MAX_NAME_LENGTH),
             "log_head": asdict(head) if head else None,
         }
 
 
-def _export_failure(failure: Failure) -> dict[str, str | None]:
+def _export_failure(host: str, failure: Failure) -> dict[str, str | None]:
     return {
-        "host": _sanitize(failure.host, _MAX_NAME_LENGTH),
+        "host": _sanitize(host, _MAX_NAME_LENGTH),
         "key": _sanitize(_PIN.sub("***", failure.key), _MAX_NAME_LENGTH),
         "error_class": _sanitize(failure.error_class, _MAX_NAME_LENGTH),
-        "remedy": _sanitize(failure.remedy or _SEE_OUTPUT, _MAX_REMEDY_LENGTH),
+        "remedy": _sanitize(failure.message or _SEE_OUTPUT, _MAX_REMEDY_LENGTH),
     }
 
 
@@ -105,19 +105,21 @@ def read(playbook: str, hosts: Iterable[Host], own: Host, evaluate: Callable[[st
 
 def read_hosts(playbook: str, hosts: Iterable[Host]) -> JobResult:
     """Return the result of a playbook that works on the keys of each host."""
+    if playbook == "people":
+        return _read_people(hosts)
     counts = dict.fromkeys(("hosts", "failed_hosts", "changed", "unfinished"), 0)
     pending = 0
-    failures: list[Failure] = []
+    failures: Failures = []
     for host in hosts:
-        outcomes = read_outcomes(host.variables, [playbook], check_mode=False, explain=True, failure=host.failure)
-        of_keys = [outcome for outcome in outcomes if _name_key(outcome) and not outcome.is_about_service]
+        outcomes = read_outcomes(host.variables, [playbook], explain=True, failure=host.failure)
+        of_keys = [outcome for outcome in outcomes if outcome.subject.name and not outcome.is_about_service]
         counts["hosts"] += 1
-        counts["changed"] += len({_name_key(outcome) for outcome in of_keys if not outcome.undone})
-        counts["unfinished"] += len({_name_key(outcome) for outcome in of_keys if outcome.undone})
-        pending += len({_name_key(outcome) for outcome in of_keys if outcome.is_pending})
+        counts["changed"] += len({outcome.subject.name for outcome in of_keys if not outcome.undone})
+        counts["unfinished"] += len({outcome.subject.name for outcome in of_keys if outcome.undone})
+        pending += len({outcome.subject.name for outcome in of_keys if outcome.is_pending})
         if host.has_failed:
             counts["failed_hosts"] += 1
-            failures += _list_host_failures(host, outcomes)
+            failures += [(host.name, failure) for failure in _list_host_failures(host, outcomes)]
     if pending:
         counts["pending"] = pending
     if failures:
@@ -125,40 +127,73 @@ def read_hosts(playbook: str, hosts: Iterable[Host]) -> JobResult:
     return JobResult(playbook, "waiting" if pending else "done", counts)
 
 
-def _name_key(outcome: Outcome) -> str:
-    return str(outcome.row.get("key") or outcome.row.get("key_id") or "")
-
-
-def _list_host_failures(host: Host, outcomes: Sequence[Outcome]) -> list[Failure]:
+def _list_host_failures(host: Host, outcomes: Sequence[KeyOutcome]) -> list[Failure]:
     """Return one failure for each failed key of a failed host, or else one for the host."""
-    host_error = _read_host_error(host, outcomes)
+    of_host = _read_host_failure(host, outcomes)
     provision_errors = host.variables.get("__keyops_provisioned", {}).get("key_errors", {})
     failures = {}
     for outcome in outcomes:
-        key = _name_key(outcome)
+        key = outcome.subject.name
         if not key or not outcome.undone:
             continue
-        error = outcome.error
-        if error is None and not outcome.is_lost:  # the host's message has the command that recovers all lost keys
-            error = provision_errors.get(key)
-        if error:
-            failures[key] = Failure(host.name, key, error["class"] or host_error["class"], error["message"])
-        elif outcome.is_lost or key in host_error["message"]:  # any other key may only be waiting
-            error_class = KeyLost.__name__ if outcome.is_lost else host_error["class"]
-            failures.setdefault(key, Failure(host.name, key, error_class, host_error["message"]))
-    return list(failures.values()) or [Failure(host.name, "", host_error["class"], host_error["message"])]
+        own = outcome.failure
+        # The host's message has the command that recovers all lost keys.
+        if own is None and not outcome.is_lost and key in provision_errors:
+            own = Failure.of_row(provision_errors[key])
+        if own:
+            failures[key] = replace(own, key=key, error_class=own.error_class or of_host.error_class)
+        elif outcome.is_lost or key in of_host.message:  # any other key may only be waiting
+            error_class = KeyLost.__name__ if outcome.is_lost else of_host.error_class
+            failures.setdefault(key, replace(of_host, key=key, error_class=error_class))
+    return list(failures.values()) or [of_host]
 
 
-def _read_host_error(host: Host, outcomes: Sequence[Outcome]) -> ErrorRow:
+def _read_host_failure(host: Host, outcomes: Sequence[KeyOutcome]) -> Failure:
     """Return why a host has failed. No failure is noted if it was unreachable, or another module has failed."""
     if host.failure and host.failure.message:
-        return {"class": host.failure.error_class, "message": host.failure.message}
+        return host.failure
 
     for outcome in outcomes:
-        if outcome.error and outcome.error["class"]:
-            return outcome.error
+        if outcome.failure and outcome.failure.error_class:
+            return outcome.failure
     message = "The host was unreachable, or a task has failed. Correct the cause in the job's output, and run again."
-    return {"class": HostError.__name__, "message": message}
+    return Failure(message, HostError.__name__)
+
+
+def _read_people(hosts: Iterable[Host]) -> JobResult:
+    """Return the result of the playbook people, with the sums of all stations."""
+    counts = Counter(dict.fromkeys(("hosts", "failed_hosts", *_PEOPLE_TOTALS, "pending", "histories"), 0))
+    result = JobResult("people", "done")
+    for host in hosts:
+        registered = host.variables.get("__keyops_people", {})
+        if not (registered or host.has_failed):  # it is no station
+            continue
+        counts["hosts"] += 1
+        totals = registered.get("totals")
+        if totals:
+            counts.update({name: totals[name] for name in _PEOPLE_TOTALS})
+            counts.update(registered["awaited"])
+        if registered.get("request_ids") and not result.request_id:
+            result.request_id = registered["request_ids"][0]
+        if host.has_failed:
+            counts["failed_hosts"] += 1
+            failures = _list_people_failures(registered) or [_read_host_failure(host, ())]
+            result.failures += [(host.name, failure) for failure in failures]
+
+    result.counts = dict(counts)
+    if result.failures:
+        result.outcome = "failed"
+    elif counts["pending"] or counts["histories"]:
+        result.outcome = "waiting"
+    return result
+
+
+def _list_people_failures(registered: PeopleResult) -> list[Failure]:
+    """Return a failure for each person or row that has a problem, and those of the CRLs."""
+    progress = registered.get("progress")
+    problems = progress["problems"] if progress else {}
+    failures = [Failure.of_row(error, person) for person, error in problems.items()]
+    return failures + [Failure.read(failure) for failure in registered.get("failures", ())]
 
 
 def read_request(host: Host) -> JobResult:
@@ -181,7 +216,7 @@ def read_recovery(host: Host, named_request: str) -> JobResult:
         result.request_id = named_request
     elif len(open_requests) == 1:
         result.request_id = open_requests[0]["request_id"]
-    if {failure.error_class for failure in result.failures} == {QuorumNotReached.__name__}:
+    if {failure.error_class for _host, failure in result.failures} == {QuorumNotReached.__name__}:
         result.outcome = "waiting"
     return result
 
@@ -190,15 +225,15 @@ def read_audit(host: Host, fail_at: str) -> JobResult:
     """Return the result of the playbook audit, whose evaluation is registered for every host."""
     registered = host.variables.get("keyops_audit", {})
     if "audit" not in registered:
-        return JobResult("audit", "failed", failures=[_read_task_failure(registered)])
+        return JobResult("audit", "failed", failures=[("", Failure.read(registered))])
 
     summary = registered["audit"]["summary"]
-    counts = {name: summary[name] for name in ("hosts", "hosts_audited", "keys", "accepted")}
+    counts: dict[str, int] = {name: summary[name] for name in _AUDIT_TOTALS}
     counts.update(summary["findings"])
     if not host.has_failed:
         return JobResult("audit", "done", counts)
     if not registered["reached"]:
-        return JobResult("audit", "failed", counts, [_read_task_failure(registered)])
+        return JobResult("audit", "failed", counts, [("", Failure.read(registered))])
 
     severities = SEVERITIES[SEVERITIES.index(fail_at) :] if fail_at in SEVERITIES else SEVERITIES
     counts["failures"] = sum(counts[severity] for severity in severities)  # the list of findings is abridged
@@ -206,7 +241,7 @@ def read_audit(host: Host, fail_at: str) -> JobResult:
     for row in registered["audit"]["findings"]:
         if row["severity"] in severities and not row["accepted"]:
             remedy = f"{row['detail'].removesuffix('.')}. {row['remedy']}"
-            failures.append(Failure(row["host"], row["place"] or row["key_id"], row["id"], remedy))
+            failures.append((row["host"], Failure(remedy, row["id"], row["place"] or row["key_id"])))
     return JobResult("audit", "failed", counts, failures)
 
 
@@ -214,32 +249,26 @@ def read_status(host: Host) -> JobResult:
     """Return the result of the playbook status."""
     registered = host.variables.get("__keyops_status", {})
     if "status" not in registered:
-        return JobResult("status", "failed", failures=[_read_task_failure(registered)])
+        return JobResult("status", "failed", failures=[("", Failure.read(registered))])
 
-    counts = {**registered["status"]["counts"], "unprotected_volumes": registered["unprotected_volumes"]}
+    counts = dict(cast(Mapping[str, int], registered["status"]["counts"]))  # every member is a number
+    counts["unprotected_volumes"] = registered["unprotected_volumes"]
     counts["missing"] = len(registered["status"].get("differences", ()))
     counts.update(Counter(row["state"] for row in screen.list_held_requests(registered["status"])))
     if not host.has_failed:
         return JobResult("status", "done", counts)
-    failures = list(_list_status_failures(registered["status"])) or [_read_task_failure(registered)]
+    failures = list(_list_status_failures(registered["status"])) or [("", Failure.read(registered))]
     return JobResult("status", "failed", counts, failures)
 
 
-def _list_status_failures(status: Status) -> Iterator[Failure]:
+def _list_status_failures(status: Status) -> Iterator[tuple[str, Failure]]:
     """Yield a rollback, and the keys and volumes that the status names as examples of each problem."""
     if status["stale"]:
-        yield Failure("", "", VaultRolledBack.__name__, status["stale"])
+        yield "", Failure(status["stale"], VaultRolledBack.__name__)
     steps = " ".join(f"{step['text']} {step['command'] or ''}".strip() for step in status["next"])
     for cause in status["not_recoverable"]:
         for key in cause["examples"]:
-            yield Failure("", key, "not_recoverable", f"{cause['text']}. {steps}")
+            yield "", Failure(f"{cause['text']}. {steps}", "not_recoverable", key)
     for volume in status["disks"]["examples"]:
         if volume["state"] in FAILING:
-            yield Failure(volume["host"], volume["device"], volume["state"], f"{volume['detail']}. {steps}")
-
-
-def _read_task_failure(registered: Mapping[str, Any]) -> Failure:
-    """Return the error in a task's result. It is empty if another task has failed."""
-    return Failure(
-        "", "", str(registered.get("error_class", "")), quoted_variables.hide(str(registered.get("msg", "")))
-    )
+            yield volume["host"], Failure(f"{volume['detail']}. {steps}", volume["state"], volume["device"])

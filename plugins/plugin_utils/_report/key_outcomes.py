@@ -10,15 +10,43 @@ Only key references, key IDs, outcomes and error messages are read, and no optio
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import TYPE_CHECKING
 
 from ...module_utils._certification.held_requests import PENDING
 from ...module_utils._formats import age_locations
 from ...module_utils._protocol.common import ErrorRow
-from .._ansible import quoted_variables
-from .._ansible.failure_notes import HostFailure
+from .._ansible.failures import Failure, FailureValues
+
+if TYPE_CHECKING:
+    from ...module_utils._protocol import (
+        csr,
+        disk_keys,
+        hsm_certificate,
+        key_archive,
+        key_certificate,
+        key_export,
+        key_recovery,
+        key_rotation_info,
+        private_key,
+    )
+    from .._provisioning.pass_results import ArchivedValues, GeneratedValues, RequestedValues
+    from .._rotation.rotation_results import OutcomeRow
+    from .registered import CardsResult, ProvisionResult, ServicesReport, Variables
+
+    _KeyRow = (
+        csr.Row
+        | disk_keys.Row
+        | hsm_certificate.Row
+        | key_archive.Row
+        | key_certificate.Row
+        | key_export.ExportedKey
+        | key_recovery.Row
+        | key_rotation_info.OldKeyRow
+        | key_rotation_info.Row
+        | private_key.Row
+    )
 
 _DISK_ACTIONS = {
     "enrolled": "given a disk key",
@@ -29,48 +57,52 @@ _DISK_ACTIONS = {
 _DISK_PROBLEMS = {"stale": "STALE", "unprotected": "NOT protected", "not_checked": "NOT checked"}
 #: By outcome of rotated_keys, why a key was not rotated although nothing has failed.
 _CAUSES = {"waiting": "its successor waits for a certificate", "overtaken": "another run has taken over"}
-#: By step, the results that report on services.
-_SERVICE_RESULTS = {
-    "provision": ("__keyops_provisioned",),
-    "rotate": ("keyops_rotation", "__keyops_served"),
-    "recover": ("__keyops_served",),
-}
-#: By step, the results whose failure its reader can miss: those of helper tasks, and those that a role fails for later.
-_OTHER_RESULTS = {
-    "archive": ("__keyops_archived",),
-    "deliver": ("__keyops_exported",),
-    "request": ("__keyops_selected", "__keyops_requester_found", "__keyops_requester_certified"),
-    "recover": ("__keyops_known", "__keyops_pending", "__keyops_choice", "__keyops_requested"),
-}
 
 
 @dataclass(frozen=True)
-class Outcome:
-    """One thing that happened to the key in a result row; ``undone`` marks a problem that needs attention."""
+class Subject:
+    """A key, disk or file. Either attribute may be unknown; both are empty for a whole host."""
 
-    row: Mapping[str, Any]
+    location: str = ""
+    key_id: str = ""
+
+    @classmethod
+    def of_row(cls, row: _KeyRow) -> Subject:
+        """Return the subject of a row. That of a failed task may lack any member."""
+        return cls(row.get("key") or "", row.get("key_id") or "")
+
+    @property
+    def name(self) -> str:
+        return self.location or self.key_id
+
+
+@dataclass(frozen=True)
+class KeyOutcome:
+    """One thing that has happened to a key; ``undone`` marks a problem that needs attention."""
+
+    subject: Subject
     text: str
     undone: bool = False
-    error: ErrorRow | None = None
+    failure: Failure | None = None
     #: Whether it names a service that was not notified.
     is_about_service: bool = False
     is_lost: bool = False
-    #: Whether its row names a ``ca_file`` or ``crl_file``, and no key.
+    #: Whether its subject is a ``ca_file`` or ``crl_file``, and no key.
     is_about_file: bool = False
     #: Whether the key waits for a CA's approval.
     is_pending: bool = False
 
 
 def read_outcomes(
-    variables: Mapping[str, Any], steps: Sequence[str], check_mode: bool, explain: bool, failure: HostFailure | None
-) -> list[Outcome]:
+    variables: Variables, steps: Sequence[str], explain: bool, failure: Failure | None
+) -> list[KeyOutcome]:
     """Return what these steps did on one host. With ``explain``, include ``failure`` and those of helper tasks."""
-    outcomes: list[Outcome] = []
+    outcomes: list[KeyOutcome] = []
     for step in steps:
-        outcomes += _STEPS[step](variables, check_mode)
+        outcomes += _STEPS[step](variables)
     if explain:
         outcomes += _read_other_failures(variables, steps)
-        if not any(outcome.error for outcome in outcomes):
+        if not any(outcome.failure for outcome in outcomes):
             outcomes += _read_rotation_failure(variables, steps)
         outcomes += _read_host_failure(failure, outcomes)
     outcomes += _read_trust_files(variables, steps)
@@ -78,84 +110,110 @@ def read_outcomes(
     return outcomes
 
 
-def _list_rows(variables: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
-    """Return the list ``results`` of the registered variable ``name``, or an empty list if it is undefined."""
-    return list(variables.get(name, {}).get("results") or ())
+def _describe_error(subject: Subject, text: str, error: ErrorRow) -> KeyOutcome:
+    """Return the outcome of a key that has failed, with the error's class after ``text``."""
+    return KeyOutcome(subject, f"{text} ({error['class']})", True, Failure.of_row(error))
 
 
-def _read_result(variables: Mapping[str, Any], name: str, verb: str = "") -> Iterator[Outcome]:
-    """Yield run summary entries for a task's failure, and for each key that it found missing, refused or changed.
-
-    ``name`` is the task's registered result in the host's ``variables``. ``verb`` is the word that reports a change,
-    such as "archived". By default, the ``action`` in each key's result is used.
-    """
-    yield from _read_failure(variables, name)
-    for row in _list_rows(variables, name):
-        if "lost" in (row.get("action"), row.get("state")):
-            yield Outcome(row, "LOST", True, is_lost=True)
-        elif row.get("refusal"):
-            yield Outcome(row, f"NOT {verb} ({row['refusal']['class']})", True, row["refusal"])
-        elif row.get("changed"):
-            yield Outcome(row, verb or row["action"])
+def _describe_failure(failure: Failure) -> KeyOutcome:
+    """Return the outcome of a task that has failed as a whole."""
+    return KeyOutcome(Subject(), f"FAILED ({failure.error_class or 'see above'})", True, failure)
 
 
-def _read_failure(variables: Mapping[str, Any], name: str) -> Iterator[Outcome]:
-    """Yield an entry for the run summary if the task that registered ``name`` failed or could not reach the host."""
-    result = variables.get(name, {})
+def _read_failure(result: FailureValues) -> Iterator[KeyOutcome]:
+    """Yield an outcome if a task has failed, or could not reach the host."""
     if result.get("unreachable"):
-        yield Outcome({}, "UNREACHABLE", True, _read_error(result))
+        yield KeyOutcome(Subject(), "UNREACHABLE", True, Failure.read(result))
     elif result.get("failed"):
-        yield _describe_failure(result)
+        yield _describe_failure(Failure.read(result))
 
 
-def _describe_failure(result: Mapping[str, Any]) -> Outcome:
-    """Return the entry for a task that has failed as a whole."""
-    return Outcome({}, f"FAILED ({result.get('error_class') or 'see above'})", True, _read_error(result))
+def _read_changes(result: RequestedValues | CardsResult, text: str) -> Iterator[KeyOutcome]:
+    yield from _read_failure(result)
+    for row in result.get("results") or ():
+        if row.get("changed"):
+            yield KeyOutcome(Subject.of_row(row), text)
 
 
-def _read_error(result: Mapping[str, Any]) -> ErrorRow:
-    """Return the class and message of a failed result. Either is empty if the result lacks it."""
-    return {
-        "class": str(result.get("error_class") or ""),
-        "message": quoted_variables.hide(str(result.get("msg") or "")),
-    }
+def _read_generated(result: GeneratedValues) -> Iterator[KeyOutcome]:
+    yield from _read_failure(result)
+    for row in result.get("results") or ():
+        if "lost" in (row.get("action"), row.get("state")):
+            yield KeyOutcome(Subject.of_row(row), "LOST", True, is_lost=True)
+        elif row.get("changed"):
+            yield KeyOutcome(Subject.of_row(row), row["action"])
 
 
-def _read_other_failures(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Outcome]:
+def _read_archived(result: ArchivedValues, only_certified: Collection[str] = ()) -> Iterator[KeyOutcome]:
+    """Yield the outcomes of archiving. For the keys in ``only_certified``, a new record is not worth a mention."""
+    yield from _read_failure(result)
+    for row in result.get("results") or ():
+        subject = Subject.of_row(row)
+        refusal = row.get("refusal")
+        if row.get("state") == "lost":
+            yield KeyOutcome(subject, "LOST", True, is_lost=True)
+        elif refusal:
+            yield _describe_error(subject, "NOT archived", refusal)
+        elif row.get("changed") and subject.location not in only_certified:
+            yield KeyOutcome(subject, "archived")
+
+
+def _list_other_results(variables: Variables, steps: Sequence[str]) -> Iterator[FailureValues | None]:
+    """Yield the results of helper tasks, and those that a role fails for later."""
+    if "archive" in steps:
+        yield variables.get("__keyops_archived")
+    if "deliver" in steps:
+        yield variables.get("__keyops_exported")
+    if "request" in steps:
+        yield variables.get("__keyops_selected")
+        yield variables.get("__keyops_requester_found")
+        yield variables.get("__keyops_requester_certified")
+    if "recover" in steps:
+        yield variables.get("__keyops_known")
+        yield variables.get("__keyops_pending")
+        yield variables.get("__keyops_choice")
+        yield variables.get("__keyops_requested")
+
+
+def _read_other_failures(variables: Variables, steps: Sequence[str]) -> Iterator[KeyOutcome]:
     """Yield the failures that the readers of these steps leave out. Some may repeat what those have yielded."""
-    for step in steps:
-        for name in _OTHER_RESULTS.get(step, ()):
-            result = variables.get(name, {})
-            if result.get("failed") or result.get("error_class"):
-                yield _describe_failure(result)
+    for result in _list_other_results(variables, steps):
+        if result and (result.get("failed") or result.get("error_class")):
+            yield _describe_failure(Failure.read(result))
     if "provision" in steps:
-        yield from _read_late_provision_failures(variables)
+        yield from _read_late_provision_failures(variables.get("__keyops_provisioned", {}))
 
 
-def _read_late_provision_failures(variables: Mapping[str, Any]) -> Iterator[Outcome]:
+def _read_late_provision_failures(result: ProvisionResult) -> Iterator[KeyOutcome]:
     """Yield the lost keys of the role provision, and the failures of its issuers and services."""
-    result = variables.get("__keyops_provisioned", {})
-    yield from map(_describe_failure, result.get("lost", ()))
+    for loss in result.get("lost", ()):
+        yield _describe_failure(Failure.read(loss))
     for key, message in result.get("uncertified", {}).items():
-        yield Outcome({"key": key}, "FAILED", True, {"class": "", "message": message})
-    for key, error in result.get("services", {}).get("errors", {}).items():
-        yield Outcome({"key": key}, f"NOT confirmed in service ({error['class']})", True, error)
+        yield KeyOutcome(Subject(key), "FAILED", True, Failure(message))
+    services = result.get("services", {})
+    for key, error in services.get("errors", {}).items():
+        yield _describe_error(Subject(key), "NOT confirmed in service", error)
 
 
-def _list_service_reports(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Mapping[str, Any]]:
+def _list_service_reports(variables: Variables, steps: Sequence[str]) -> Iterator[ServicesReport]:
     """Yield the member ``services`` of each result of these steps."""
     for step in steps:
-        for name in _SERVICE_RESULTS.get(step, ()):
-            yield variables.get(name, {}).get("services", {})
+        if step == "provision":
+            yield variables.get("__keyops_provisioned", {}).get("services", {})
+        if step == "rotate":
+            yield variables.get("keyops_rotation", {}).get("services", {})
+        if step in ("rotate", "recover"):
+            yield variables.get("__keyops_served", {}).get("services", {})
 
 
-def _read_trust_files(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Outcome]:
+def _read_trust_files(variables: Variables, steps: Sequence[str]) -> Iterator[KeyOutcome]:
     """Yield each ``ca_file`` and ``crl_file`` that was written."""
     for report in _list_service_reports(variables, steps):
-        yield from (Outcome({"key": path}, "updated", is_about_file=True) for path in report.get("trust_files", ()))
+        for path in report.get("trust_files", ()):
+            yield KeyOutcome(Subject(path), "updated", is_about_file=True)
 
 
-def _read_services(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Outcome]:
+def _read_services(variables: Variables, steps: Sequence[str]) -> Iterator[KeyOutcome]:
     """Yield the services that were not notified of their keys."""
     reasons = {}
     for report in _list_service_reports(variables, steps):
@@ -164,188 +222,201 @@ def _read_services(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterat
         reasons.update(variables.get("keyops_rotation", {}).get("not_notified", {}))
     for key, services in reasons.items():
         for name, reason in services.items():
-            yield Outcome({"key": key}, f"{name} NOT notified ({reason})", is_about_service=True)
+            yield KeyOutcome(Subject(key), f"{name} NOT notified ({reason})", is_about_service=True)
 
 
-def _read_rotation_failure(variables: Mapping[str, Any], steps: Sequence[str]) -> Iterator[Outcome]:
+def _read_rotation_failure(variables: Variables, steps: Sequence[str]) -> Iterator[KeyOutcome]:
     """Yield the failure that ends a host's rotation. It joins the keys' messages if those have any."""
     rotation = variables.get("keyops_rotation", {})
     if "rotate" in steps and rotation.get("error_class"):
-        yield _describe_failure(rotation)
+        yield _describe_failure(Failure.read(rotation))
 
 
-def _read_host_failure(failure: HostFailure | None, known: Sequence[Outcome]) -> list[Outcome]:
+def _read_host_failure(failure: Failure | None, known: Sequence[KeyOutcome]) -> list[KeyOutcome]:
     """Return the failure that has stopped a host, unless it repeats a known error."""
-    known_messages = [outcome.error["message"] for outcome in known if outcome.error]
+    known_messages = [outcome.failure.message for outcome in known if outcome.failure]
     if failure is None or any(text and text in failure.message for text in known_messages):
         return []
-    return [_describe_failure({"msg": failure.message, "error_class": failure.error_class})]
+    return [_describe_failure(failure)]
 
 
-def _read_provision(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
-    """Yield the entries of the role provision, and one for each failed key whose problem none of them shows."""
-    outcomes = list(_read_provision_steps(variables))
-    yield from outcomes
-    reported = {outcome.row.get("key") for outcome in outcomes if outcome.undone}
-    for key in variables.get("__keyops_provisioned", {}).get("failed_keys", ()):
-        if key not in reported:
-            yield Outcome({"key": key}, "FAILED", True)
-
-
-def _read_provision_steps(variables: Mapping[str, Any]) -> Iterator[Outcome]:
-    """Yield run summary entries on generating, archiving and certifying keys, from a host's registered results."""
+def _read_provision(variables: Variables) -> Iterator[KeyOutcome]:
+    """Yield the outcomes of the role provision, and one for each failed key whose problem none of them shows."""
     result = variables.get("__keyops_provisioned", {})
-    yield from _read_failure(variables, "__keyops_provisioned")
-    yield from map(_describe_failure, result.get("failures", ()))
-    certificate_rows = _list_rows(result, "certified")
+    outcomes = list(_read_provision_steps(result))
+    yield from outcomes
+    reported = {outcome.subject.location for outcome in outcomes if outcome.undone}
+    for key in result.get("failed_keys", ()):
+        if key not in reported:
+            yield KeyOutcome(Subject(key), "FAILED", True)
+
+
+def _read_provision_steps(result: ProvisionResult) -> Iterator[KeyOutcome]:
+    """Yield the outcomes of generating, archiving and certifying keys."""
+    yield from _read_failure(result)
+    for failure in result.get("failures", ()):
+        yield _describe_failure(Failure.read(failure))
+    certificate_rows = result.get("certified", {}).get("results") or []
     certified = {row["key"] for row in certificate_rows if row["changed"]}
-    only_certified = certified.intersection(result.get("only_new_certificates", ()))
-    for part, verb in (("generated", ""), ("archived", "archived"), ("requested", "given a CSR")):
-        for outcome in _read_result(result, part, verb):
-            if outcome.text != "archived" or outcome.row["key"] not in only_certified:
-                yield outcome
+    only_certified = {key for key in result.get("_only_new_certificates", ()) if key in certified}
+    yield from _read_generated(result.get("generated", {}))
+    yield from _read_archived(result.get("archived", {}), only_certified)
+    yield from _read_changes(result.get("requested", {}), "given a CSR")
     yield from _read_disks(result.get("disks", ()))
     for key in result.get("without_request", ()):
-        yield Outcome({"key": key}, "NOT certified (it has no request; move subject into request)", True)
+        yield KeyOutcome(Subject(key), "NOT certified (it has no request; move subject into request)", True)
     for row in certificate_rows:
-        if _is_pending(row) and row["key"] not in result.get("uncertified", ()):
-            yield Outcome(row, f"NOT certified ({_describe_request(row)})", True, is_pending=True)
+        subject = Subject.of_row(row)
+        pending = _describe_pending(row.get("held"))
+        if pending and row["key"] not in result.get("uncertified", ()):
+            yield KeyOutcome(subject, f"NOT certified ({pending})", True, is_pending=True)
         elif row["problem"]:
-            yield Outcome(row, "certified" if row["changed"] else "NOT certified", not row["changed"])
+            yield KeyOutcome(subject, "certified" if row["changed"] else "NOT certified", not row["changed"])
 
 
-def _is_pending(row: Mapping[str, Any]) -> bool:
-    """Return whether a row of key_certificate, or an outcome of rotated_keys, waits for the CA's approval."""
-    return bool(row.get("held")) and row["held"]["state"] == PENDING
+def _describe_pending(held: key_certificate.HeldRow | None) -> str | None:
+    """Describe a request that waits for the CA's approval; return None if there is no such request."""
+    if held and held["state"] == PENDING:
+        return f"request {held['reference']} waits for the CA's approval"
+    return None
 
 
-def _describe_request(row: Mapping[str, Any]) -> str:
-    return f"request {row['held']['reference']} waits for the CA's approval"
+def _read_archive(variables: Variables) -> Iterator[KeyOutcome]:
+    yield from _read_archived(variables.get("__keyops_archived", {}))
+    disks = variables.get("__keyops_archived_disks", {})
+    yield from _read_failure(disks)
+    yield from _read_disks(disks.get("results") or ())
 
 
-def _read_archive(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
-    yield from _read_result(variables, "__keyops_archived", "archived")
-    yield from _read_failure(variables, "__keyops_archived_disks")
-    yield from _read_disks(_list_rows(variables, "__keyops_archived_disks"))
-
-
-def _read_disks(rows: Iterable[Mapping[str, Any]]) -> Iterator[Outcome]:
-    """Yield what has happened to each disk in the results of disk_keys, and what is wrong with it."""
+def _read_disks(rows: Iterable[disk_keys.Row]) -> Iterator[KeyOutcome]:
+    """Yield what has happened to each disk, and what is wrong with it."""
     for row in rows:
+        subject = Subject.of_row(row)
+        error = row["error"]
         if row["changed"]:
-            yield Outcome(row, _DISK_ACTIONS[row["action"]])
+            yield KeyOutcome(subject, _DISK_ACTIONS[row["action"]])
         if row["state"] in _DISK_PROBLEMS:
-            yield Outcome(row, _DISK_PROBLEMS[row["state"]], True, row["error"])
-        elif row["error"]:
-            yield Outcome(row, f"FAILED ({row['error']['class']})", True, row["error"])
+            yield KeyOutcome(subject, _DISK_PROBLEMS[row["state"]], True, Failure.of_row(error) if error else None)
+        elif error:
+            yield _describe_error(subject, "FAILED", error)
 
 
-def _read_rotate(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
-    """Yield what happened to each of a host's keys during key rotation and certificate renewal, for the run summary."""
+def _read_rotate(variables: Variables) -> Iterator[KeyOutcome]:
+    """Yield the outcomes of rotating keys and renewing certificates."""
     result = variables.get("keyops_rotation", {})
     outcomes = result.get("outcomes")
     if outcomes is None:
-        yield from _read_failure(variables, "keyops_rotation")
+        yield from _read_failure(result)
         return
 
     yield from _read_disks(result.get("disks", ()))
-    yield from (Outcome(old, "removed") for old in result["removed"])
-    rows = {row["key"]: row for row in result["results"]}
-    for key in {**rows, **outcomes}:
-        row = rows.get(key, {"key": key, "state": None})
-        outcome = outcomes.get(key, {})
-        if outcome.get("outcome") == "rotated":
-            yield Outcome({"key": key, "key_id": outcome["key_id"] or row.get("key_id")}, "rotated")
-        elif outcome.get("outcome") == "renewed":
-            yield Outcome(row, "renewed")
-        elif outcome.get("error") and outcome["key_id"]:
-            text = f"switched, but NOT confirmed in service ({outcome['error']['class']})"
-            yield Outcome({"key": key, "key_id": outcome["key_id"]}, text, True, outcome["error"])
-        elif outcome.get("outcome") != "delivered":
-            problem = _describe_unrotated(row, outcome)
-            if problem:
-                yield Outcome(row, problem, True, outcome.get("error"), is_pending=_is_pending(outcome))
+    for old in result["removed"]:
+        yield KeyOutcome(Subject.of_row(old), "removed")
+    subjects = {row["key"]: Subject.of_row(row) for row in result["results"]}
+    states = {row["key"]: row["state"] for row in result["results"]}
+    for key in dict.fromkeys([*subjects, *outcomes]):
+        yield from _read_rotated_key(subjects.get(key, Subject(key)), states.get(key), outcomes.get(key, {}))
     for key, action in result.get("recorded", {}).items():
         text = "archived again" if action == "archived" else "added to the signing register"
-        yield Outcome(rows.get(key, {"key": key}), text)
+        yield KeyOutcome(subjects.get(key, Subject(key)), text)
 
 
-def _describe_unrotated(row: Mapping[str, Any], outcome: Mapping[str, Any]) -> str | None:
+def _read_rotated_key(found: Subject, state: str | None, outcome: OutcomeRow) -> Iterator[KeyOutcome]:
+    """Yield what has happened to a key that the rotation has found in ``state``, if anything."""
+    in_use = replace(found, key_id=outcome.get("key_id") or found.key_id)
+    error = outcome.get("error")
+    if outcome.get("outcome") == "rotated":
+        yield KeyOutcome(in_use, "rotated")
+    elif outcome.get("outcome") == "renewed":
+        yield KeyOutcome(found, "renewed")
+    elif error and outcome["key_id"]:
+        yield _describe_error(in_use, "switched, but NOT confirmed in service", error)
+    elif outcome.get("outcome") != "delivered":
+        problem = _describe_unrotated(state, outcome)
+        is_pending = bool(_describe_pending(outcome.get("held")))
+        if problem:
+            yield KeyOutcome(found, problem, True, Failure.of_row(error) if error else None, is_pending=is_pending)
+
+
+def _describe_unrotated(state: str | None, outcome: OutcomeRow) -> str | None:
     """Return why a key needs attention after a rotation that has not replaced it, or None if it needs none."""
-    if row["state"] == "missing":
+    if state == "missing":
         return "MISSING"
-    if row["state"] == "current" and not outcome:
+    if state == "current" and not outcome:
         return None
     if outcome.get("waits_for"):
         first, *others = outcome["waits_for"]
         return f"NOT rotated (it waits for {first}{f' and {len(others)} more' if others else ''})"
 
-    cause = "see above"
-    if row["state"] == "shared":
+    error = outcome.get("error")
+    if state == "shared":
         cause = "other hosts share it"
-    elif outcome.get("error"):
-        cause = outcome["error"]["class"]
-    elif _is_pending(outcome):
-        cause = _describe_request(outcome)
-    elif outcome.get("outcome") in _CAUSES:
-        cause = _CAUSES[outcome["outcome"]]
-    if row["state"] in ("current", None):
+    elif error:
+        cause = error["class"]
+    else:
+        cause = _describe_pending(outcome.get("held")) or _CAUSES.get(outcome.get("outcome", ""), "see above")
+    if state in ("current", None):
         return f"FAILED ({cause})"
-    return f"NOT {'renewed' if row['state'] == 'renew' else 'rotated'} ({cause})"
+    return f"NOT {'renewed' if state == 'renew' else 'rotated'} ({cause})"
 
 
-def _read_deliver(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
-    """Yield run summary entries on exporting keys to their owners and deleting the host's copies.
-
-    They are read from the task results that are registered in the host's ``variables``.
-    """
-    yield from _read_failure(variables, "__keyops_delivered")
-    for row in _list_rows(variables, "__keyops_delivered"):
+def _read_deliver(variables: Variables) -> Iterator[KeyOutcome]:
+    """Yield the outcomes of exporting keys to their owners, and of deleting the host's copies."""
+    result = variables.get("__keyops_delivered", {})
+    yield from _read_failure(result)
+    for row in result.get("results") or ():
         if row["changed"]:
             verb = "exported to"
             if row["action"] == "adjusted":
                 verb = "given new permissions in" if row["digest"] else "given more certificates on"
-            yield from (Outcome(key, f"{verb} {row['dest']}") for key in row["keys"])
-    yield from _read_result(variables, "__keyops_cards", "given its certificate")
-    yield from _read_result(variables, "__keyops_cleared")
+            yield from (KeyOutcome(Subject.of_row(key), f"{verb} {row['dest']}") for key in row["keys"])
+    yield from _read_changes(variables.get("__keyops_cards", {}), "given its certificate")
+    yield from _read_generated(variables.get("__keyops_cleared", {}))
 
 
-def _read_request(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
-    """Yield a run summary entry for each key whose recovery the host requested, and one if that task failed."""
-    yield from _read_failure(variables, "keyops_request")
-    for request in variables.get("__keyops_requests_by_owner", [variables.get("keyops_request", {})]):
-        yield from (Outcome(row, "requested") for row in request.get("results") or ())
+def _read_request(variables: Variables) -> Iterator[KeyOutcome]:
+    """Yield an outcome for each key whose recovery the host has requested, and one if that task has failed."""
+    last_request = variables.get("keyops_request", {})
+    yield from _read_failure(last_request)
+    for request in variables.get("__keyops_requests_by_owner", [last_request]):
+        for row in request.get("results") or ():
+            yield KeyOutcome(Subject(key_id=row["key_id"]), "requested")
 
 
-def _read_recover(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
-    """Yield a run summary entry for each key that the host has recovered, and one for each recovery that failed."""
+def _read_recover(variables: Variables) -> Iterator[KeyOutcome]:
+    """Yield an outcome for each key that the host has recovered, and one for each recovery that has failed."""
     for recovery in variables.get("__keyops_recoveries_by_owner") or [variables.get("__keyops_recovery", {})]:
-        outcomes = list(_read_result({"recovery": recovery}, "recovery", "recovered"))
-        counts = Counter(outcome.row.get("key") for outcome in outcomes)
-        for outcome in outcomes:
-            row = outcome.row
-            if row.get("key") and counts[row["key"]] > 1:  # several identities of one age file
-                row = {**row, "key": age_locations.locate(row["key"], row["key_id"])}
-            yield replace(outcome, row=row)
+        yield from _read_failure(recovery)
+        rows = [row for row in recovery.get("results") or () if row.get("refusal") or row.get("changed")]
+        counts = Counter(row.get("key") for row in rows)
+        for row in rows:
+            subject = Subject.of_row(row)
+            if subject.location and counts[subject.location] > 1:  # several identities of one age file
+                subject = replace(subject, location=age_locations.locate(subject.location, subject.key_id))
+            refusal = row.get("refusal")
+            yield _describe_error(subject, "NOT recovered", refusal) if refusal else KeyOutcome(subject, "recovered")
 
 
-def _read_approve(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
-    """Yield a run summary entry for each key in a recovery request: whether the recovery agent approved it."""
-    for row in _list_rows(variables, "__keyops_approval"):
-        yield Outcome(row, "approved" if row["groups"] else "NOT approved", not row["groups"])
+def _read_approve(variables: Variables) -> Iterator[KeyOutcome]:
+    """Yield for each key in a recovery request whether the agent has approved it."""
+    for row in variables.get("__keyops_approval", {}).get("results") or ():
+        text = "approved" if row["groups"] else "NOT approved"
+        yield KeyOutcome(Subject(key_id=row["key_id"]), text, not row["groups"])
 
 
-def _read_decrypt(variables: Mapping[str, Any], _check_mode: bool) -> Iterator[Outcome]:
-    """Yield a run summary entry for each key used in data recovery: how many mails and files it decrypted."""
-    yield from _read_failure(variables, "__keyops_data_recovered")
-    used = [row.get("key_ids") or {} for row in _list_rows(variables, "__keyops_data_recovered")]
-    for key_id in sorted(set().union(*used)):
-        total = sum(counts.get(key_id, 0) for counts in used)
-        yield Outcome({"key_id": key_id}, f"used to decrypt {total} item(s)")
+def _read_decrypt(variables: Variables) -> Iterator[KeyOutcome]:
+    """Yield for each key of a data recovery how many mails and files it has decrypted."""
+    result = variables.get("__keyops_data_recovered", {})
+    yield from _read_failure(result)
+    totals: Counter[str] = Counter()
+    for row in result.get("results") or ():
+        totals.update(row.get("key_ids") or {})
+    for key_id, total in sorted(totals.items()):
+        yield KeyOutcome(Subject(key_id=key_id), f"used to decrypt {total} item(s)")
 
 
-_STEPS: dict[str, Callable[[Mapping[str, Any], bool], Iterator[Outcome]]] = {
-    "prepare": lambda _variables, _check_mode: iter(()),  # it touches no key
+_STEPS: dict[str, Callable[[Variables], Iterator[KeyOutcome]]] = {
+    "prepare": lambda _variables: iter(()),  # it touches no key
     "provision": _read_provision,
     "archive": _read_archive,
     "rotate": _read_rotate,

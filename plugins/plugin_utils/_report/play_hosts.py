@@ -8,11 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .._ansible import failure_notes
 from .._ansible.ansible_internals import read_host_variables
-from .._ansible.failure_notes import HostFailure
+from .._ansible.failures import Failure
+
+if TYPE_CHECKING:
+    from .registered import Variables
 
 
 @dataclass(frozen=True)
@@ -24,9 +27,9 @@ class Host:
     """
 
     name: str
-    variables: Mapping[str, Any] = field(repr=False)
+    variables: Variables = field(repr=False)
     has_failed: bool
-    failure: HostFailure | None = None
+    failure: Failure | None = None
 
 
 def read(variables: Mapping[str, Any], names: Sequence[str], after_batches: bool) -> list[Host]:
@@ -35,7 +38,7 @@ def read(variables: Mapping[str, Any], names: Sequence[str], after_batches: bool
     noted = failure_notes.read(variables, [name for name in names if name not in active])
     hosts = []
     for name in names:
-        own = read_host_variables(name, variables)
+        own: Any = read_host_variables(name, variables)
         if after_batches:
             has_failed = name not in active or _has_deferred_failure(own)
             hosts.append(Host(name, own, has_failed, read_deferred_failure(own)))
@@ -44,15 +47,15 @@ def read(variables: Mapping[str, Any], names: Sequence[str], after_batches: bool
     return hosts
 
 
-def read_deferred_failure(variables: Mapping[str, Any]) -> HostFailure | None:
+def read_deferred_failure(variables: Variables) -> Failure | None:
     """Return the failure of a host that playbooks/tasks/record_failure.yml has recorded in a batch."""
     message = variables.get("__keyops_host_failure")
     if not message:
         return None
-    return HostFailure.from_result({**variables.get("__keyops_host_error", {}), "msg": message})
+    return Failure.read({**variables.get("__keyops_host_error", {}), "msg": message})
 
 
-def _has_deferred_failure(variables: Mapping[str, Any]) -> bool:
+def _has_deferred_failure(variables: Variables) -> bool:
     """Return whether playbooks/tasks/after_batches.yml is about to fail a host."""
     if variables.get("__keyops_host_failure") or variables.get("__keyops_service_down"):
         return True

@@ -16,7 +16,7 @@ from dataclasses import replace
 from ...module_utils._errors import KeyLost, QuorumNotReached
 from ...module_utils._formats.names import escape_controls
 from . import failure_lines
-from .key_outcomes import Outcome, read_outcomes
+from .key_outcomes import KeyOutcome, Subject, read_outcomes
 from .play_hosts import Host
 
 _SHOWN = 10
@@ -30,12 +30,12 @@ _AFTER_ERROR = {
 _AFTER_ANY_ERROR = "correct the errors above, and run this playbook again"
 
 #: By host and key, what has happened. The key is empty for what concerns a whole host.
-Keys = Mapping[tuple[str, str], list[Outcome]]
+Keys = Mapping[tuple[str, str], list[KeyOutcome]]
 
 
 def format_summary(hosts: Sequence[Host], steps: Sequence[str], check_mode: bool) -> list[str]:
     """Return the lines of the summary. An unchanged key has none."""
-    keys = read_keys(hosts, steps, check_mode, explain=True)
+    keys = read_keys(hosts, steps, explain=True)
     lines = [_format_totals(hosts, keys, steps, check_mode), *format_keys(keys, check_mode, explain=True)]
     next_step = _find_next_step(hosts, keys, check_mode)
     if next_step:
@@ -43,16 +43,15 @@ def format_summary(hosts: Sequence[Host], steps: Sequence[str], check_mode: bool
     return lines
 
 
-def read_keys(hosts: Iterable[Host], steps: Sequence[str], check_mode: bool, explain: bool) -> Keys:
+def read_keys(hosts: Iterable[Host], steps: Sequence[str], explain: bool) -> Keys:
     """Return what the steps have done. A failed host has an entry even if the cause is unknown."""
-    keys: dict[tuple[str, str], list[Outcome]] = {}
+    keys: dict[tuple[str, str], list[KeyOutcome]] = {}
     for host in hosts:
-        outcomes = read_outcomes(host.variables, steps, check_mode, explain, host.failure)
-        if host.has_failed and not any(outcome.error for outcome in outcomes):
-            outcomes.append(Outcome({}, "FAILED (see above)", undone=True))
+        outcomes = read_outcomes(host.variables, steps, explain, host.failure)
+        if host.has_failed and not any(outcome.failure for outcome in outcomes):
+            outcomes.append(KeyOutcome(Subject(), "FAILED (see above)", undone=True))
         for outcome in outcomes:
-            key = outcome.row.get("key") or outcome.row.get("key_id") or ""
-            keys.setdefault((host.name, key), []).append(outcome)
+            keys.setdefault((host.name, outcome.subject.name), []).append(outcome)
     return keys
 
 
@@ -126,7 +125,7 @@ def _format_explained(keys: Keys, check_mode: bool) -> list[str]:
     """Return the line of each host and key, followed by the messages that no other line of that host includes."""
     errors = {}
     for name, outcomes in keys.items():
-        errors[name] = [outcome.error for outcome in outcomes if outcome.error and outcome.error["message"]]
+        errors[name] = [outcome.failure for outcome in outcomes if outcome.failure and outcome.failure.message]
 
     lines = []
     first_hosts: dict[tuple[str, ...], str] = {}
@@ -154,24 +153,24 @@ def _format_services(keys: Keys) -> Iterator[str]:
         yield escape_controls(f"{', '.join(hosts)}: {text}")
 
 
-def _remove_class(outcome: Outcome) -> Outcome:
+def _remove_class(outcome: KeyOutcome) -> KeyOutcome:
     """Return an outcome whose text does not end with the class of its error."""
-    if outcome.error is None:
+    if outcome.failure is None:
         return outcome
-    return replace(outcome, text=outcome.text.removesuffix(f" ({outcome.error['class'] or 'see above'})"))
+    return replace(outcome, text=outcome.text.removesuffix(f" ({outcome.failure.error_class or 'see above'})"))
 
 
-def _format_key_line(host: str, outcomes: list[Outcome], check_mode: bool) -> str:
+def _format_key_line(host: str, outcomes: list[KeyOutcome], check_mode: bool) -> str:
     """Return the summary line of one key: its host, location and short ID, and everything that happened to it."""
     key_id = None
     texts = []
     for outcome in outcomes:
-        if key_id is None and outcome.row.get("key_id"):
-            key_id = outcome.row["key_id"][:16]
+        if key_id is None and outcome.subject.key_id:
+            key_id = outcome.subject.key_id[:16]
         text = outcome.text
         if check_mode and not (outcome.undone or outcome.is_about_service):
             text = f"would be {text}"
         if text not in texts:
             texts.append(text)
-    names = [name for name in (host, outcomes[0].row.get("key"), key_id) if name]
+    names = [name for name in (host, outcomes[0].subject.location, key_id) if name]
     return escape_controls(f"{' '.join(names)}: {', '.join(texts)}")

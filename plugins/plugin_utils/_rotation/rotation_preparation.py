@@ -15,6 +15,7 @@ from functools import partial
 from ...module_utils._errors import IssuerRefused, KeyopsError
 from ...module_utils._protocol import csr, key_archive, key_certificate, private_key
 from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._protocol.key_certificate import WaitingRow
 from ...module_utils._protocol.step import AnyStep
 from ...module_utils._remedies import offer
 from ...module_utils._stores.location import KeyLocation
@@ -233,8 +234,8 @@ def _record_outcome(state: RotationState, planned: Sequence[PlannedKey], outcome
     for waiting in outcome.waiting:
         key = state.planned[owners[str(waiting["key"])]]
         replaces = key.inspected.advice.get("renewal_id")
-        order = {"declared_key": key.key, "renew": key.plan.needs_order, "replaces": replaces}
-        progress.requests.waiting.append({**waiting, **order})
+        order: WaitingRow = {**waiting, "declared_key": key.key, "renew": key.plan.needs_order, "replaces": replaces}
+        progress.requests.waiting.append(order)
         progress.of(key.key).asked = state.connection.fingerprints[key.key]
 
     for key in planned:

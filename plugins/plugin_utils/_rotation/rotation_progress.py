@@ -19,7 +19,7 @@ from typing import Any, TypedDict
 from ...module_utils._errors import KeyopsError
 from ...module_utils._protocol import disk_keys
 from ...module_utils._protocol.common import ErrorRow
-from ...module_utils._protocol.key_certificate import HeldRow
+from ...module_utils._protocol.key_certificate import HeldRow, WaitingRow
 from ...module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from .._ansible.outcomes import build_error_row
 from .._certificates import ca_lineages
@@ -30,6 +30,22 @@ from .._provisioning.service_outcomes import Notification
 _MAX_RETRIES = 8
 #: The passes of a run over the keys on shared HSMs (shared_switches.py).
 FIRST_PASS, JOINING_PASS, SWITCHING_PASS = range(3)
+
+
+#: The return value ``progress``, which only ``Progress.load`` interprets. Playbooks and filters read some members.
+DumpedProgress = Mapping[str, object]
+
+
+class Previous(TypedDict, total=False):
+    """The option ``previous``: the state of the last call, and the results of what the role has done since."""
+
+    progress: DumpedProgress
+    starts_ca_pass: bool
+    #: By the key in a waiting row, why it has got no certificate.
+    certify_problems: dict[str, str]
+    held: dict[str, HeldRow]
+    #: Present if services were requested.
+    notification: Notification
 
 
 class UncertifiedKey(TypedDict):
@@ -56,7 +72,7 @@ class Requests:
         resumes: Whether rotated_keys must run again afterwards.
     """
 
-    waiting: list[dict[str, Any]] = field(default_factory=list)
+    waiting: list[WaitingRow] = field(default_factory=list)
     uncertified: list[UncertifiedKey] = field(default_factory=list)
     served: list[str] = field(default_factory=list)
     announced: list[str] = field(default_factory=list)
@@ -170,6 +186,10 @@ class Progress:
             return [], None
         return ca_lineages.read(dependant["ca"])
 
+    def has_further_level(self) -> bool:
+        """Return whether any key is below more intermediate CAs than the passes so far have settled."""
+        return any(dependant["level"] > self.ca_level for dependant in self.dependants.values())
+
     def fail(self, key: str, error: ErrorRow | KeyopsError) -> None:
         """Stop a key, and keep its first problem."""
         progress = self.of(key)
@@ -182,22 +202,29 @@ class Progress:
         by_key = {key: progress.error for key, progress in self.keys.items() if progress.error}
         return {**by_key, **self.errors}
 
-    def dump(self) -> dict[str, Any]:
+    def dump(self) -> DumpedProgress:
         """Return the state as JSON values."""
         return asdict(self)
 
+    @classmethod
+    def load(cls, dumped: DumpedProgress) -> Progress:
+        """Return the state that ``dump`` has described."""
+        members: dict[str, Any] = dict(dumped)
+        keys = {key: KeyProgress(**values) for key, values in members.pop("keys", {}).items()}
+        requests = Requests(**members.pop("requests", {}))
+        return cls(keys=keys, requests=requests, **members)
 
-def resume(previous: Mapping[str, Any], services: Mapping[str, Collection[str]]) -> Progress:
+
+def resume(previous: Previous, services: Mapping[str, Collection[str]]) -> Progress:
     """Return the state of an earlier task, updated with the results of what the role has done since.
 
     Args:
         previous: The option ``previous``.
         services: By key reference, the names of the key's services.
     """
-    state = dict(previous["progress"])
-    state["keys"] = {key: KeyProgress(**values) for key, values in state["keys"].items()}
-    requests = Requests(**state.pop("requests"))
-    progress = Progress(**state)
+    progress = Progress.load(previous["progress"])
+    requests = progress.requests
+    progress.requests = Requests()
     progress.is_first = False
     progress.reopened = []
     if previous.get("starts_ca_pass"):
@@ -210,7 +237,7 @@ def resume(previous: Mapping[str, Any], services: Mapping[str, Collection[str]])
 
     certify_problems = previous["certify_problems"]
     for row in requests.waiting:
-        progress.of(row["declared_key"]).held = previous.get("held", {}).get(row["key"])
+        progress.of(row["declared_key"]).held = previous.get("held", {}).get(str(row["key"]))
         if row["key"] in certify_problems:
             message = f"No certificate for {row['key']}: {certify_problems[row['key']]}"
             progress.of(row["declared_key"]).refusal = message

@@ -6,19 +6,54 @@
 
 from __future__ import annotations
 
+from typing import TypedDict
+
 from ...module_utils import _algorithms
 from ...module_utils._errors import CertificateRefused, OptionError, ServiceError
 from ...module_utils._formats.names import escape_controls
-from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol import disk_keys
+from ...module_utils._protocol.common import ErrorRow, TaskResult
+from ...module_utils._protocol.key_certificate import HeldRow
+from ...module_utils._protocol.key_rotation_info import OldKeyRow, Row
 from ...module_utils._remedies import offer
 from ...module_utils._rotation import rotation_files
 from ...module_utils._stores.location import build_successor_name
-from .._ansible.outcomes import Failure, build_error_row
+from .._ansible.failures import Failure
+from .._ansible.outcomes import build_error_row
 from . import rotation_observations, shared_switches, supplied_certificates
 from .key_plans import NextStep
 from .planned_keys import PlannedKey
-from .rotation_progress import Progress, UncertifiedKey
+from .rotation_progress import DumpedProgress, Progress, UncertifiedKey
 from .rotation_state import RotationState
+
+
+class OutcomeRow(TypedDict, total=False):
+    """What a run has done with one key; see ``KeyProgress``. The first three members are always present."""
+
+    outcome: str
+    key_id: str | None
+    error: ErrorRow | None
+    held: HeldRow
+    awaited_request: str
+    waits_for: list[str]
+
+
+class RotatedValues(TypedDict, total=False):
+    """The return values of rotated_keys. Those after ``removed`` are omitted if there is nothing to report."""
+
+    results: list[Row]
+    key_ids: dict[str, bool]
+    lost: str | None
+    outcomes: dict[str, OutcomeRow]
+    expires: dict[str, str | None]
+    switched: list[str]
+    removed: list[OldKeyRow]
+    not_notified: dict[str, dict[str, str]]
+    recorded: dict[str, str]
+    disks: list[disk_keys.Row]
+    instructions: list[str]
+    has_trust_files: bool
+    progress: DumpedProgress
 
 
 def request_tasks(state: RotationState) -> None:
@@ -142,12 +177,12 @@ def _list_expiry_times(progress: Progress) -> dict[str, str | None]:
     return expiry_times
 
 
-def build_result(state: RotationState) -> TaskResult:
-    """Return the task's result. It is a failure if any key has a problem."""
+def conclude(state: RotationState) -> tuple[RotatedValues, Failure | None]:
+    """Return the task's return values, and its failure if any key has a problem."""
     progress = state.progress
     for key, row in state.inspections.rows.items():
         progress.expires[key] = row["not_after"]
-    outcomes: dict[str, dict[str, object]] = {}
+    outcomes: dict[str, OutcomeRow] = {}
     for key, key_progress in progress.keys.items():
         outcome = "failed" if key_progress.error else key_progress.outcome
         if outcome:
@@ -159,8 +194,7 @@ def build_result(state: RotationState) -> TaskResult:
         if key_progress.awaited:
             outcomes[key]["waits_for"] = key_progress.awaited
     rotated = [key for key, key_progress in progress.keys.items() if key_progress.outcome == "rotated"]
-    result = {
-        **build_changes(state),
+    result: RotatedValues = {
         "results": progress.results,
         "key_ids": progress.key_ids,
         "lost": progress.lost,
@@ -189,6 +223,4 @@ def build_result(state: RotationState) -> TaskResult:
     awaits_cas = bool(progress.crls or progress.dependants)
     if needs_role or awaits_cas or has_cards or has_sharers or errors:
         result["progress"] = progress.dump()
-    if errors:
-        result.update(Failure.of_keys(errors).build_result())
-    return result
+    return result, Failure.of_keys(errors) if errors else None

@@ -37,7 +37,7 @@ from . import rotation_preparation, switch_guard, switching
 from .key_plans import REPLACING_STEPS, NextStep
 from .planned_keys import PlannedKey
 from .rotation_peers import Peers
-from .rotation_progress import FIRST_PASS, JOINING_PASS, SWITCHING_PASS
+from .rotation_progress import FIRST_PASS, JOINING_PASS, SWITCHING_PASS, Progress
 from .rotation_state import RotationState
 
 
@@ -228,12 +228,12 @@ def _report_renewed(state: RotationState) -> None:
 
 def _is_ready(result: Mapping[str, Any], switch: str) -> bool:
     """Return whether a host's latest result shows that it has finished the second pass, and is ready for a switch."""
-    progress = result.get("progress")
-    if not progress or switch not in progress["shared"].values():
+    progress = Progress.load(result.get("progress", {}))
+    if switch not in progress.shared.values():
         return False
-    if progress["shared_pass"] == JOINING_PASS:
-        return bool(progress["needs_pass"])
-    return bool(progress["shared_pass"] == SWITCHING_PASS)
+    if progress.shared_pass == JOINING_PASS:
+        return progress.needs_pass
+    return progress.shared_pass == SWITCHING_PASS
 
 
 def _explain_second_switch(key: PlannedKey) -> str:

@@ -4,28 +4,28 @@
 
 """Obtain and install the certificates whose issuers need errands: a CA on a host or a token, the user's tasks, or DNS.
 
-Every key that can be served is served. Each of the others gets its own problem.
+Every key that can be served is served. Each of the others gets its own failure.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ...module_utils._errors import HostError, IssuerRefused
-from ...module_utils._protocol.key_certificate import HeldRow
-from .._certificates import issuers
+from ...module_utils._protocol.acme_order import OrderItem
+from ...module_utils._protocol.issuer_types import IssuedRow
+from ...module_utils._protocol.key_certificate import HeldRow, Row, WaitingRow, get_declared_key
+from .._ansible.failures import Failure
+from .._certificates import held_orders, issuers
 from .._certificates.issuer_kinds.tasks_issuer import TasksIssuer
 from .._declaration import declared_keys
-from .._errands import kinds, problems
+from .._errands import calls, kinds
 from .._errands.errand import Answer
-from .._errands.problems import Problem
 from .._items import declarations
+from .._items.declarations import Declaration
 from .run import Run, Ticket
-
-#: An item of key_certificate's return value ``waiting``.
-Row = Mapping[str, Any]
 
 
 @dataclass(frozen=True)
@@ -37,9 +37,13 @@ class WaitingCsr:
         position: The index, in the role's ``__keyops_items``, of the item that has its issuer.
     """
 
-    row: Row
+    row: WaitingRow
     item: Mapping[str, Any] = field(repr=False)
     position: int
+
+    @property
+    def key(self) -> str:
+        return str(self.row["key"])
 
 
 @dataclass(frozen=True)
@@ -51,11 +55,11 @@ class _Order:
 
     @property
     def key(self) -> str:
-        return str(self.csr.row["key"])
+        return self.csr.key
 
 
 #: Returns the options of provisioned_keys that add the certificates of these CSRs to the archive records.
-DescribeRecords = Callable[[Sequence[WaitingCsr]], Mapping[str, Any]]
+DescribeRecords = Callable[[Sequence[WaitingCsr]], calls.ProvisionOptions]
 
 
 class Certification:
@@ -64,7 +68,7 @@ class Certification:
     Attributes:
         certified: The keys that have got a certificate.
         held: By key, its request that the CA holds for approval or has denied.
-        problems: By key, the first problem of each that has failed.
+        failures: By key, the first failure of each that has failed.
     """
 
     def __init__(
@@ -77,7 +81,7 @@ class Certification:
         """Prepare to certify keys. ``creates_cas`` is true if the run also provisions the CAs that are declared."""
         self.certified: list[str] = []
         self.held: dict[str, HeldRow] = {}
-        self.problems: dict[str, Problem] = {}
+        self.failures: dict[str, Failure] = {}
         self._run = run
         self._default_issuer = default_issuer
         self._describe_records = describe_records
@@ -89,7 +93,7 @@ class Certification:
         The own CAs come first, all at once, and then one issuer after the other: the user's tasks may log in with a
         certificate of an earlier issuer, and two ACME servers may expect different records under the same name.
         """
-        self.held.update({csr.row["key"]: csr.row["held"] for csr in csrs if csr.row["held"]})
+        self.held.update({csr.key: csr.row["held"] for csr in csrs if csr.row["held"]})
         groups = self._group_by_issuer(csrs)
         tickets: list[tuple[_Order, Ticket[Any]]] = []
         for group, orders in groups:
@@ -104,30 +108,49 @@ class Certification:
                 path = TasksIssuer(group["settings"]).certify_path
                 self._await_certificates([(order, self._send_to_tasks(order, path)) for order in orders])
 
-    def build_problem(self) -> Problem | None:
-        """Return one problem that names each key that has failed, or None."""
+    def build_failure(self) -> Failure | None:
+        """Return one failure that names each key that has failed, or None."""
         keys_by_cause: dict[str, list[str]] = {}
-        for key, problem in self.problems.items():
-            keys_by_cause.setdefault(problem["msg"], []).append(key)
+        for key, failure in self.failures.items():
+            keys_by_cause.setdefault(failure.message, []).append(key)
         described = []
         for keys in keys_by_cause.values():
             opening = "" if keys[0] in self.certified else "No certificate for "
-            described.append(problems.add_context(self.problems[keys[0]], f"{opening}{', '.join(keys)}"))
-        if not described:
-            return None
-        return problems.read({"error_class": IssuerRefused.__name__, **problems.build_result(described)})
+            described.append(self.failures[keys[0]].add_context(f"{opening}{', '.join(keys)}"))
+        joined = Failure.join(described)
+        return replace(joined, error_class=joined.error_class or IssuerRefused.__name__) if joined else None
 
-    def update_rows(self, rows: Iterable[MutableMapping[str, Any]], csrs: Iterable[WaitingCsr]) -> None:
+    def update_rows(self, rows: Iterable[Row], csrs: Iterable[WaitingCsr]) -> None:
         """Put the CAs' latest answers in the rows of key_certificate for which these CSRs have waited."""
         # A staged key waits under another path than that of its item.
-        paths = {csr.row.get("declared_key", csr.row["key"]): csr.row["key"] for csr in csrs}
+        paths = {get_declared_key(csr.row): csr.key for csr in csrs}
         for row in rows:
             if row["key"] in paths:
                 row["held"] = self.held.get(paths[row["key"]])
 
     def list_causes(self) -> dict[str, str]:
         """Return, by key, why it has failed."""
-        return {key: problem["msg"] for key, problem in self.problems.items()}
+        return {key: failure.message for key, failure in self.failures.items()}
+
+    def list_urgent_requests(self, rows: Iterable[Row], declared: Sequence[Declaration]) -> list[Failure]:
+        """Return a failure for each key that cannot wait for the CA's approval. ``rows`` must be updated."""
+        if self._run.play.check_mode:  # the CA was not asked, and may have approved them
+            return []
+        served = {item.key for item in declared if item.has_services}
+        found = {}
+        for row in rows:
+            held = row["held"]
+            if row["error"] or not (held and held_orders.is_pending(held) and held["urgent"]):
+                continue
+            if row["not_after"]:
+                cause = f"the present certificate cannot serve until then ({row['problem']})"
+            elif row["key"] in served:
+                cause = "its services have no certificate"
+            else:
+                continue
+            failure = Failure.of_error(held_orders.explain_urgency(held, cause))
+            found[row["key"]] = failure.add_context(f"No certificate for {row['key']}")
+        return list(found.values())
 
     def _group_by_issuer(self, csrs: Sequence[WaitingCsr]) -> list[tuple[issuers.IssuerGroup, list[_Order]]]:
         declared = declarations.read([csr.item for csr in csrs])
@@ -146,7 +169,7 @@ class Certification:
             label=f"sign with {settings['certificate']}",
             batch=row["batch"],
             position=order.csr.position,
-            csr=row["request"],
+            csr=row["request"] or "",
             is_renewal=bool(row.get("is_renewal")),
             may_be_declared=self._creates_cas,
         )
@@ -173,71 +196,77 @@ class Certification:
     def _read_answer(self, order: _Order, ticket: Ticket[Any]) -> Mapping[str, Any] | None:
         """Return what the issuer adds to an item of key_certificate. Record its refusal, and return None for that."""
         answer = ticket.answer
-        problem = answer.problem
+        failure = answer.failure
         if isinstance(ticket.errand, kinds.SignCsr):
-            if problem is None:
+            if failure is None:
                 return self._read_row(order, answer)
-            context = f"the CA on {ticket.errand.host or 'the controller'} cannot sign"
-            problem = problems.add_context(problem, context, HostError)
-        if problem is None:
+            failure = failure.add_context(f"the CA on {ticket.errand.host or 'the controller'} cannot sign", HostError)
+        if failure is None:
             return {}  # the user's tasks have left the certificate in a file
-        self._fail(order.key, problem)
+        self._fail(order.key, failure)
         return None
 
-    def _read_row(self, order: _Order, answer: Answer[Any]) -> Mapping[str, Any] | None:
+    def _read_row(self, order: _Order, answer: Answer[IssuedRow]) -> IssuedRow | None:
         """Return a row of signed_certificates or acme_certificates if it has a certificate, or record why not."""
-        row: Mapping[str, Any] = answer.reply or {}
+        row = answer.reply or IssuedRow(issued=None)
         if row.get("issued"):
             return row
-        problem = answer.problem or problems.read(row)
-        self._fail(order.key, problems.reword(problem, row.get("error") or problem["msg"]))
+        self._fail(order.key, answer.failure or Failure(), row.get("error"))
         return None
 
-    def _fail(self, key: str, problem: Problem) -> None:
-        self.problems.setdefault(key, problem)
+    def _fail(self, key: str, failure: Failure, own_message: str | None = None) -> None:
+        """Keep a key's first failure. ``own_message`` is its part of a failure of several keys."""
+        self.failures.setdefault(key, replace(failure, key=key, message=own_message or failure.message))
 
     def _ask_acme_server(self, settings: Any, orders: Sequence[_Order]) -> None:
         """Order certificates with DNS-01, install them, and withdraw the challenges."""
         run = self._run
-        wanted = [{"request": order.csr.row["request"], "replaces": order.options.get("replaces")} for order in orders]
+        wanted = [
+            OrderItem(request=order.csr.row["request"] or "", replaces=order.options.get("replaces"))
+            for order in orders
+        ]
         path = str(settings.get("dns_tasks") or "")
         ticket = run.send(kinds.OrderWithDns(path=path, position=orders[0].csr.position, orders=wanted))
         run.wait()
         reply = ticket.answer.reply or kinds.DnsOrders(orders=[], records=[], results=[])
-        rows = reply["results"] or [{}] * len(orders)
-        answers = [Answer(row, ticket.answer.problem) for row in rows]
+        rows = reply["results"] or [IssuedRow(issued=None)] * len(orders)
+        answers = [Answer(row, ticket.answer.failure) for row in rows]
         self._install([(order, self._read_row(order, answer)) for order, answer in zip(orders, answers, strict=True)])
 
         if reply["records"]:
             variables = {"keyops_dns_challenge": {"state": "absent", "records": reply["records"]}}
             withdrawn = run.send(kinds.WithdrawChallenges(path=path, variables=variables))
             run.wait()
-            if withdrawn.answer.problem:
+            if withdrawn.answer.failure:
                 for order in orders:
-                    self._fail(order.key, withdrawn.answer.problem)
+                    self._fail(order.key, withdrawn.answer.failure)
 
     def _install(self, replies: Sequence[tuple[_Order, Mapping[str, Any] | None]]) -> None:
         """Validate and install the certificates that were issued, and add them to the archive records."""
         issued = [(order, reply) for order, reply in replies if reply is not None]
         if not issued:
             return
-        options: dict[str, Any] = {"key_owner": self._run.play.host}  # required, but used only for records
-        options.update(self._describe_records([order.csr for order, _reply in issued]))
+        options = self._describe_records([order.csr for order, _reply in issued])
+        options.setdefault("key_owner", self._run.play.host)  # required, but used only for records
         options["certify"] = [{**order.options, **reply} for order, reply in issued]
-        result = self._run.call("provisioned_keys", options, duty="archiver")
+        result = self._run.call(calls.PROVISION, options, duty="archiver")
 
-        rows = result.get("certified", {}).get("results") or []
-        self.certified += [row["key"] for row in rows if row["changed"]]
-        failure = problems.read(result)
+        failure = result.failure or Failure()
+        rows = result.values.get("certified", {}).get("results", [])
         for row in rows:
-            self.held.pop(row["key"], None)
+            key = str(row["key"])
+            if row["changed"]:
+                self.certified.append(key)
+            self.held.pop(key, None)
             if row["held"]:
-                self.held[row["key"]] = row["held"]
+                self.held[key] = row["held"]
             if row["error"]:
-                self._fail(row["key"], problems.reword(failure, row["error"]["message"]))
-        if result.get("failed") and not rows:
+                self._fail(key, failure, row["error"]["message"])
+
+        archive_failure = Failure.find(result.values.get("archived", {}))
+        if result.failure and not rows:
             for order, _reply in issued:
                 self._fail(order.key, failure)
-        elif result.get("archived", {}).get("msg"):
+        elif archive_failure:
             for item in options["archive"]:
-                self._fail(item["key"], problems.reword(failure, result["archived"]["msg"]))
+                self._fail(item["key"], failure, archive_failure.message)

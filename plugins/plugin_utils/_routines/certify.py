@@ -6,16 +6,18 @@
 
 from __future__ import annotations
 
-from typing import Any, TypedDict
+from typing import TYPE_CHECKING, Any, TypedDict
 
-from ...module_utils._protocol.common import TaskResult
+from .._ansible import failures
+from .._ansible.failures import Failure
 from .._declaration import declared_keys
-from .._errands import problems
-from .._errands.problems import Problem
-from . import pending_requests
+from .._errands import calls
 from .certification import Certification, WaitingCsr
-from .routine import Routine, select_values
+from .routine import Routine
 from .run import Run, Stopped
+
+if TYPE_CHECKING:
+    from .._provisioning.pass_results import CertifiedValues
 
 
 class Inputs(TypedDict):
@@ -32,8 +34,9 @@ class Certify(Routine[Inputs]):
 
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
-        self._result: TaskResult = {}
-        self._urgent: list[Problem] = []
+        self._values: CertifiedValues = {}
+        self._failure: Failure | None = None
+        self._urgent: list[Failure] = []
         self._certification = Certification(run, inputs["issuer"])
 
     def proceed(self) -> None:
@@ -42,25 +45,27 @@ class Certify(Routine[Inputs]):
         items = declared_keys.select(declared, "key_certificate", self.inputs["issuer"], False, run.warn)
         if not items:
             return
-        options = {"keys": items, "presume_requests": run.play.check_mode}
-        self._result = run.call("key_certificate", options, duty="archiver")
-        if self._result.get("failed") and not (self._result.get("changed") or self._result.get("waiting")):
-            raise Stopped(self._result)
+        options = calls.CertifyOptions(keys=items, presume_requests=run.play.check_mode)
+        result = run.call(calls.CERTIFY, options, duty="archiver")
+        waiting = result.values.get("waiting", [])
+        if result.failure and not (result.changed or waiting):
+            raise Stopped(result.raw)
+        self._values = result.values
+        self._failure = result.failure
 
         # A key may have several items, each with another certificate.
         positions = {
             item.choose_certificate_path(): position for position, item in enumerate(declared) if item.has_request
         }
         csrs = []
-        for row in self._result.get("waiting", ()):
+        for row in waiting:
             position = positions[row["certificate"]]
             csrs.append(WaitingCsr(row, self.inputs["keys"][position], position))
         self._certification.obtain(csrs)
-        rows = self._result.get("results", ())
+        rows = result.values.get("results", [])
         self._certification.update_rows(rows, csrs)
-        rows = [row for row in rows if row["key"] not in self._certification.problems]
-        self._urgent = list(pending_requests.list_problems(rows, declared, self.run.play.check_mode).values())
+        rows = [row for row in rows if row["key"] not in self._certification.failures]
+        self._urgent = self._certification.list_urgent_requests(rows, declared)
 
-    def build_result(self) -> TaskResult:
-        found = [problems.find(self._result), self._certification.build_problem(), *self._urgent]
-        return {**select_values(self._result), **problems.build_result(list(filter(None, found)))}
+    def build_result(self) -> CertifiedValues:
+        return {**self._values, **failures.defer([self._failure, self._certification.build_failure(), *self._urgent])}

@@ -7,13 +7,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import asdict
 from functools import partial
 from typing import Any
 
 from ...module_utils._errors import HostError
+from .._ansible.ca_inventory import InventoryCa
+from .._ansible.failures import Failure
 from .._certificates import ca_dependants, crl_renewals
-from .._errands import kinds, problems
-from .._errands.problems import Problem
+from .._errands import calls, kinds
 from .._tasks import key_services
 from .._trust import delivered_crls
 from .run import Run, Ticket
@@ -22,6 +24,7 @@ from .run import Run, Ticket
 Issuers = Mapping[int, Mapping[str, Any]]
 #: An errand, with the opening of a message for its failure.
 Renewal = tuple[str, Ticket[Any]]
+_Search = tuple[str, Ticket[calls.NeededCrlValues]]
 
 
 def ask_issuers(run: Run, issuers: Issuers, dependants: Mapping[str, ca_dependants.Dependant]) -> list[Renewal]:
@@ -43,17 +46,17 @@ def ask_issuers(run: Run, issuers: Issuers, dependants: Mapping[str, ca_dependan
     return sent
 
 
-def list_problems(renewals: Iterable[Renewal]) -> list[Problem]:
-    """Return the problems of the errands that are answered."""
+def list_failures(renewals: Iterable[Renewal]) -> list[Failure]:
+    """Return the failures of the errands that are answered."""
     found = []
     for context, ticket in renewals:
-        if ticket.answer.problem:
-            found.append(problems.add_context(ticket.answer.problem, context, HostError))
+        if ticket.answer.failure:
+            found.append(ticket.answer.failure.add_context(context, HostError))
     return found
 
 
-def renew_for_people(run: Run, entries: Iterable[object] | None, default_issuer: object) -> list[Problem]:
-    """Renew the CRLs that a station's people need, and return the problems."""
+def renew_for_people(run: Run, entries: Iterable[object] | None, default_issuer: object) -> list[Failure]:
+    """Renew the CRLs that a station's people need, and return the failures."""
     issuers = {}
     for position, entry in enumerate(entries or [{}]):
         issuer = (entry.get("issuer") or default_issuer) if isinstance(entry, Mapping) else None
@@ -62,25 +65,26 @@ def renew_for_people(run: Run, entries: Iterable[object] | None, default_issuer:
     return renew_delivered(run, issuers, has_people=True, has_exports=False)
 
 
-def renew_delivered(run: Run, issuers: Issuers, has_people: bool, has_exports: bool) -> list[Problem]:
-    """Renew the CRLs that the host's delivered certificates need, and return the problems.
+def renew_delivered(run: Run, issuers: Issuers, has_people: bool, has_exports: bool) -> list[Failure]:
+    """Renew the CRLs that the host's delivered certificates need, and return the failures.
 
     While none of them is due, an issuer's failure is only a warning. The arguments are those of a ``Station``.
     """
     station = delivered_crls.Station(run.play, run.scope, issuers, has_people, has_exports)
     entry = partial(key_services.run_as_station, station)
-    plan = run.call("key_services", {"keys": []}, "archiver", common=[], entry=entry)
-    if plan.get("failed"):
-        return [problems.add_context(problems.read(plan), "the CRLs of delivered certificates were not renewed")]
-    if "due" not in plan:
+    result = run.call(calls.PLAN_CRLS, calls.KeysOptions(keys=[]), "archiver", entry=entry)
+    if result.failure:
+        return [result.failure.add_context("the CRLs of delivered certificates were not renewed")]
+    plan = result.values
+    if not plan["has_delivered"]:
         return []
 
     own = ask_issuers(run, issuers, {})
-    searches = [_ask_declared(run, ca, list(plan["due"])) for ca in plan["cas"]]
+    searches = [_ask_declared(run, InventoryCa(**ca), list(plan["due"])) for ca in plan["cas"]]
     run.wait()
 
-    found = [*map(problems.read, plan["errors"]), *list_problems([*own, *searches])]
-    distinct = {problem["msg"]: problem for problem in found}
+    found = [*map(Failure.read, plan["failures"]), *list_failures([*own, *searches])]
+    distinct = {failure.message: failure for failure in found}
     if distinct and plan["due"]:
         return list(distinct.values())
     for warning in [*distinct, *_warn_of_missing_cas(plan["due"], searches)]:
@@ -88,26 +92,26 @@ def renew_delivered(run: Run, issuers: Issuers, has_people: bool, has_exports: b
     return []
 
 
-def _ask_declared(run: Run, ca: Mapping[str, Any], needed: list[str]) -> Renewal:
-    certificate = ca["options"]["certificate"]
-    batch = f"needed CRL {run.scope} {ca['name']}"
-    errand = kinds.RenewNeededCrl(host=ca["host"], label=f"CRL of {certificate}", batch=batch, ca=ca, needed=needed)
-    return _describe_failure(ca["host"], certificate), run.send(errand)
+def _ask_declared(run: Run, ca: InventoryCa, needed: list[str]) -> _Search:
+    label = f"CRL of {ca.certificate}"
+    batch = f"needed CRL {run.scope} {ca.name}"
+    errand = kinds.RenewNeededCrl(host=ca.host, label=label, batch=batch, ca=asdict(ca), needed=needed)
+    return _describe_failure(ca.host, ca.certificate), run.send(errand)
 
 
 def _describe_failure(host: str, certificate: object) -> str:
     return f"the CA {certificate} on {host or 'the controller'} cannot renew its CRL"
 
 
-def _warn_of_missing_cas(due: Mapping[str, str], searches: Iterable[Renewal]) -> list[str]:
+def _warn_of_missing_cas(due: Mapping[str, str], searches: Iterable[_Search]) -> list[str]:
     """Return warnings if no CA that has answered has the key for a due CRL."""
-    replies = [ticket.answer.reply or {} for _context, ticket in searches]
-    found = {ca_id for reply in replies for ca_id in reply.get("ca_ids", ())}
+    replies = [ticket.answer.reply for _context, ticket in searches if ticket.answer.reply]
+    found = {ca_id for reply in replies for ca_id in reply["ca_ids"]}
     warnings = [
         f"Delivered certificates need {crl}, which is due, but no declared CA that has answered has that key. "
         "Keep that CA declared, as an issuer or an item, until they have expired"
         for ca_id, crl in due.items()
         if ca_id not in found
     ]
-    absences = [reply["absence"] for reply in replies if "absence" in reply]
+    absences = [reply["absence"] for reply in replies if reply["absence"]]
     return warnings + absences if warnings else []

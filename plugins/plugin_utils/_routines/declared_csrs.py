@@ -6,39 +6,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
+from typing import Final
 
+from ...module_utils._protocol.key_certificate import WaitingRow, get_declared_key
 from .._archive import key_locations
 from .._declaration import declared_keys
 from .._declaration.derived_items import build_waiting_item
+from .._errands import calls
 from .._items.declarations import Declaration
-from .certification import Row, WaitingCsr
+from .certification import WaitingCsr
 
-#: The inputs of both routines that are also options of provisioned_keys.
-_ARCHIVE_SETTINGS = ("key_owner", "recovery_groups", "minimum_threshold", "on_refusal")
+_RECORD_OPTIONS: Final = ("key_owner", "recovery_groups", "minimum_threshold", "on_refusal")
 
 
-def describe(declared: Sequence[Declaration], rows: Sequence[Row], issuer: object = None) -> list[WaitingCsr]:
+def describe(declared: Sequence[Declaration], rows: Sequence[WaitingRow], issuer: object = None) -> list[WaitingCsr]:
     """Return the CSR of each row, which may be that of a successor or of a staged key. ``issuer`` is their default."""
     positions = {item.key: position for position, item in enumerate(declared)}
     csrs = []
     for row in rows:
-        position = positions[row.get("declared_key", row["key"])]
+        position = positions[get_declared_key(row)]
         csrs.append(WaitingCsr(row, build_waiting_item(declared[position], row, issuer), position))
     return csrs
 
 
 def describe_records(
-    inputs: Mapping[str, Any],
+    settings: calls.RecordOptions,
     declared: Sequence[Declaration],
     certified: Sequence[Declaration],
     warn: declared_keys.Warn,
-) -> dict[str, Any]:
+) -> calls.ProvisionOptions:
     """Return the options of provisioned_keys that update the archive records of the ``certified`` keys."""
-    options = {name: inputs[name] for name in _ARCHIVE_SETTINGS if name in inputs}
-    options["other_keys"] = key_locations.list_locations(declared)
-    options["archive"] = []
-    if inputs["recovery_groups"]:
+    options = calls.ProvisionOptions(other_keys=key_locations.list_locations(declared), archive=[])
+    for name in _RECORD_OPTIONS:
+        if name in settings:
+            options[name] = settings[name]
+    if settings["recovery_groups"]:
         options["archive"] = declared_keys.select(certified, "key_archive", None, False, warn)
     return options

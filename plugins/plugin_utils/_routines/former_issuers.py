@@ -19,11 +19,13 @@ from ...module_utils._protocol.issuer_types import RevocationRow
 from .._ansible.ca_inventory import CaInventory, InventoryCa
 from .._ansible.declared_cas import build_address
 from .._certificates import revocation_outcomes
+from .._certificates.revocation_offers import Offer
+from .._certificates.revocation_outcomes import Attempt
 from .._errands import kinds
 from .run import Run
 
 
-def ask(run: Run, offers: Sequence[Mapping[str, Any]], rows: Sequence[RevocationRow]) -> list[RevocationRow]:
+def ask(run: Run, offers: Sequence[Offer], rows: Sequence[RevocationRow]) -> list[RevocationRow]:
     """Return the issuers' ``rows`` for their ``offers``, with the answers of the other CAs."""
     by_digest = {row["digest"]: row for row in rows}
     remaining = _group_remaining(offers, by_digest)
@@ -33,7 +35,7 @@ def ask(run: Run, offers: Sequence[Mapping[str, Any]], rows: Sequence[Revocation
     sent = []
     for fields in run.remember(lambda: _list_other_cas(run, offers)):
         ca = InventoryCa(**fields)
-        label = f"revoke at {ca.options['certificate']}"
+        label = f"revoke at {ca.certificate}"
         for reason, texts in remaining.items():
             errand = kinds.RevokeAtDeclaredCa(host=ca.host, label=label, ca=fields, certificates=texts, reason=reason)
             sent.append((ca, texts, run.send(errand)))
@@ -41,7 +43,7 @@ def ask(run: Run, offers: Sequence[Mapping[str, Any]], rows: Sequence[Revocation
         run.wait()
 
     for ca, texts, ticket in sent:
-        attempt = {"certificates": texts, "result": ticket.answer.reply or ticket.answer.problem}
+        attempt = Attempt(certificates=texts, result=kinds.read_revocations(ticket.answer))
         for answer in revocation_outcomes.merge([attempt]):
             by_digest[answer["digest"]] = _combine(by_digest[answer["digest"]], answer, ca)
     return list(by_digest.values())
@@ -52,7 +54,7 @@ def _is_accepted(row: RevocationRow) -> bool:
     return row["state"] == "revoked" or bool(row.get("recorded"))
 
 
-def _group_remaining(offers: Sequence[Mapping[str, Any]], rows: Mapping[str, RevocationRow]) -> dict[str, list[str]]:
+def _group_remaining(offers: Sequence[Offer], rows: Mapping[str, RevocationRow]) -> dict[str, list[str]]:
     """Return, by reason, the PEM certificates that no issuer has accepted. ``rows`` is by digest."""
     reasons = {}
     for offer in offers:
@@ -66,7 +68,7 @@ def _group_remaining(offers: Sequence[Mapping[str, Any]], rows: Mapping[str, Rev
     return remaining
 
 
-def _list_other_cas(run: Run, offers: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
+def _list_other_cas(run: Run, offers: Sequence[Offer]) -> list[dict[str, Any]]:
     """Return the fields of each CA of the inventory that has not been asked."""
     asked = set()
     for offer in offers:

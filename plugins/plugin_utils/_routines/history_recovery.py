@@ -9,13 +9,18 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from functools import partial
+from typing import TYPE_CHECKING
 
 from ...module_utils._errors import QuorumNotReached
 from ...module_utils._protocol._people_keys import HistoryRequest, HistoryResult
-from ...module_utils._protocol.common import ErrorRow, TaskResult
+from .._ansible.module_calls import CallResult
 from .._ansible.variable_scope import VariableScope
+from .._errands import calls
 from .._tasks.key_recovery import write_joint_letters
-from .run import Run, Stopped
+from .run import Run, Stopped, require_success
+
+if TYPE_CHECKING:
+    from .._report.registered import RecoveryResult, RequestResult
 
 #: By option of recovery_request.
 _REQUESTER_VARIABLES = {
@@ -25,63 +30,67 @@ _REQUESTER_VARIABLES = {
     "signing_key_pin": "keyops_requester_pin",
 }
 _KEY_URI = re.compile("[A-Za-z0-9]+:")
-#: No module gets the option ``policy``: a policy never stands between a quorum and its data.
-_COMMON = ("state_dir",)
 
 
 def request_or_recover(run: Run, histories: Sequence[HistoryRequest]) -> list[HistoryResult]:
     """Create each recovery request unless it is open, and otherwise recover its keys if the agents have approved."""
     requester = _prepare_requester(run)
-    letters = {"letters": True, **_evaluate(run, {"letters_dir": "keyops_letters_dir"})}
+    letters_dir = _evaluate(run, {"letters_dir": "keyops_letters_dir"})
     results = []
     for history in histories:
-        options = {
-            "keys": history["wanted"],
-            "key_owner": history["key_owner"],
-            "reason": history["reason"],
-            "expires_in": history["expires_in"],
-        }
-        request = run.call("recovery_request", {**options, **requester, **letters}, "restorer", _COMMON)
+        options = calls.RequestOptions(
+            keys=history["wanted"],
+            key_owner=history["key_owner"],
+            reason=history["reason"],
+            expires_in=history["expires_in"],
+            letters=True,
+        )
+        request = run.call(calls.REQUEST, options, "restorer", {**requester, **letters_dir})
+        request_id = request.values.get("request_id")
         recovery = None
-        if request.get("request_id") and not request.get("changed") and not request.get("failed"):
-            destination = {"request_id": request["request_id"], "into": {"folder": history["folder"]}}
-            recovery = run.call("key_recovery", {**destination, **letters}, "restorer", _COMMON)
+        if request_id and not request.changed and not request.failure:
+            recovery = run.call(calls.RECOVER, _describe_recovery(request_id, history), "restorer", letters_dir)
         results.append(_build_result(history, request, recovery))
 
     waiting = [result for result in results if result["awaits_agents"] and result["request_id"]]
     if len({result["person"] for result in waiting}) > 1:
-        _join_letters(run, waiting, {**letters, "into": {"folder": histories[0]["folder"]}})
+        _join_letters(run, waiting, _describe_recovery(waiting[0]["request_id"], histories[0]), letters_dir)
     return results
 
 
-def _join_letters(run: Run, waiting: Sequence[HistoryResult], options: Mapping[str, object]) -> None:
+def _describe_recovery(request_id: str, history: HistoryRequest) -> calls.RecoveryOptions:
+    return calls.RecoveryOptions(request_id=request_id, into={"folder": history["folder"]}, letters=True)
+
+
+def _join_letters(
+    run: Run, waiting: Sequence[HistoryResult], options: calls.RecoveryOptions, letters_dir: Mapping[str, str]
+) -> None:
     """Write the joint letters, and note them in the results. After an error, the single letters still serve."""
-    request_ids = [result["request_id"] for result in waiting]
-    write = partial(write_joint_letters, request_ids)
+    write = partial(write_joint_letters, [result["request_id"] for result in waiting])
     # The module only supplies its vault and its directory for letters.
-    written = run.call("key_recovery", {**options, "request_id": request_ids[0]}, "restorer", _COMMON, entry=write)
-    if written.get("failed"):
-        run.warn(f"the agents get one letter for each request, because no joint letter was written: {written['msg']}")
+    written = run.call(calls.JOIN_LETTERS, options, "restorer", letters_dir, entry=write)
+    if written.failure:
+        cause = written.failure.message
+        run.warn(f"the agents get one letter for each request, because no joint letter was written: {cause}")
         return
     for result in waiting:
-        if result["request_id"] in written["joined"]:
+        if result["request_id"] in written.values["joined"]:
             result["is_joined"] = True
-            result["letter_lines"] = written["lines"]
+            result["letter_lines"] = written.values["lines"]
 
 
-def _build_result(history: HistoryRequest, request: TaskResult, recovery: TaskResult | None) -> HistoryResult:
-    last = recovery or request
-    error = None
-    if last.get("failed"):
-        error = ErrorRow({"class": last.get("error_class", "HostError"), "message": last["msg"]})
+def _build_result(
+    history: HistoryRequest, request: CallResult[RequestResult], recovery: CallResult[RecoveryResult] | None
+) -> HistoryResult:
+    failure = recovery.failure if recovery else request.failure
     return HistoryResult(
         person=history["person"],
         key_owner=history["key_owner"],
-        request_id=request.get("request_id") or "",
-        letter_lines=request.get("letter_lines", []),
+        request_id=request.values.get("request_id") or "",
+        letter_lines=request.values.get("letter_lines", []),
         is_joined=False,
-        awaits_agents=error["class"] == QuorumNotReached.__name__ if error else recovery is None,
-        error=error,
+        awaits_agents=failure.error_class == QuorumNotReached.__name__ if failure else recovery is None,
+        error=failure.build_row() if failure else None,
     )
 
 
@@ -97,20 +106,16 @@ def _prepare_requester(run: Run) -> dict[str, str]:
     key = {"key": path}
     if "signing_key_passphrase" in options:
         key["passphrase"] = options["signing_key_passphrase"]
-    found = _require_success(run.remember(lambda: run.play.stat(path)))
+    found = run.remember(lambda: run.play.stat(path))
+    if found.get("failed"):
+        raise Stopped(found)
     if not found["stat"]["exists"]:
         item = {**key, "usage": "signature", "algorithm": "ec-p256"}
-        _require_success(run.call("private_key", {"keys": [item]}, common=_COMMON))
-    subject = {"certificate": certificate, "name": f"{run.play.host} recovery"}
-    certified = _require_success(run.call("requester_certificate", {**key, **subject}, common=()))
+        require_success(run.call(calls.GENERATE_REQUESTER, calls.KeysOptions(keys=[item])))
+    subject = calls.RequesterOptions(certificate=certificate, name=f"{run.play.host} recovery")
+    certified = require_success(run.call(calls.CERTIFY_REQUESTER, subject, settings=key))
     # Check mode does not write a new certificate to the file.
     return {**options, "signing_certificate": certified["results"][0].get("predicted") or certificate}
-
-
-def _require_success(result: TaskResult) -> TaskResult:
-    if result.get("failed"):
-        raise Stopped(result)
-    return result
 
 
 def _evaluate(run: Run, variables: Mapping[str, str]) -> dict[str, str]:

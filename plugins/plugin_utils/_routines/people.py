@@ -7,19 +7,27 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, TypedDict
+from dataclasses import replace
+from typing import TYPE_CHECKING, TypedDict
 
 from ...module_utils._errors import OptionError
 from ...module_utils._protocol._people_keys import OpenRevocations
-from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.issuer_types import RevocationRow
+from .._ansible.failures import Failure
+from .._ansible.module_calls import CallResult
 from .._ansible.variable_scope import VariableScope
 from .._certificates import present_cas, revocation_offers
-from .._errands import problems
+from .._certificates.revocation_offers import Offer
+from .._errands import calls
 from .._ledger.person import CESSATION
 from . import crls, history_recovery, people_roots, revoke
 from .certification import Certification, WaitingCsr
-from .routine import Routine, select_values
-from .run import Run, Stopped
+from .routine import Routine
+from .run import Run, require_success
+
+if TYPE_CHECKING:
+    from .._report.registered import PeopleResult
+    from .._tasks._people_keys import PeopleValues, Requests, WaitingKey
 
 #: By option, the variables that only deliveries need, and that often read files.
 _DELIVERY_VARIABLES = {
@@ -33,87 +41,103 @@ _DELIVERY_VARIABLES = {
 class Inputs(TypedDict):
     """The role's variables, before the module validates them."""
 
-    #: The options of _people_keys.
-    options: dict[str, Any]
+    options: calls.PeopleOptions
 
 
 class People(Routine[Inputs]):
     """Make the keys of people match their list."""
 
     name = "people"
+    #: The latest result of _people_keys. The routine never waits before it has one.
+    _result: CallResult[PeopleValues]
 
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
-        self._options = {**inputs["options"], **_evaluate_delivery_options(run)}
-        self._options["trusted_roots"] = people_roots.evaluate(run)
-        self._result: TaskResult = {}
-        self._crl_problems: Sequence[problems.Problem] = ()
+        self._options: calls.PeopleOptions = {**inputs["options"], "trusted_roots": people_roots.evaluate(run)}
+        self._delivery_options = _evaluate_delivery_options(run)
+        self._crl_failures: Sequence[Failure] = ()
+        self._request_ids: list[str] = []
 
     def proceed(self) -> None:
         self._call({})
-        if "needs_roots" in self._result:
+        if self._requests["needs_roots"]:
             self._options["trusted_roots"] = people_roots.read_declared(self.run, self._options["trusted_roots"])
-            self._call({"previous": self._result["progress"]})
+            self._call_again({})
         self._ask_cas()
-        self._crl_problems = crls.renew_for_people(self.run, self._options["keys"], self._options["issuer"])
+        self._crl_failures = crls.renew_for_people(self.run, self._options["keys"], self._options["issuer"])
         if self.run.remember(self._has_changed_ca):
-            self._call({"previous": self._result["progress"]})
+            self._call_again({})
             self._ask_cas()
-        if "to_recover" in self._result:
-            self._call({"history_results": history_recovery.request_or_recover(self.run, self._result["to_recover"])})
+        if self._requests["to_recover"]:
+            histories = history_recovery.request_or_recover(self.run, self._requests["to_recover"])
+            self._request_ids = [history["request_id"] for history in histories if history["request_id"]]
+            self._call_again({"history_results": histories})
 
-    def build_result(self) -> TaskResult:
-        result = select_values(self._result)
-        found = list(self._crl_problems)
-        if "problem" in result:
-            found.insert(0, problems.read({**result["problem"], "remedies": self._result.get("remedies")}))
-        if found:
-            joined = problems.read(problems.build_result(found))
-            result["problem"] = {"msg": joined["msg"], "error_class": joined["error_class"]}
-            result["remedies"] = joined["remedies"]
+    def build_result(self) -> PeopleResult:
+        values = self._result.values
+        result: PeopleResult = {
+            "lines": values["lines"],
+            "totals": values["totals"],
+            "awaited": values["awaited"],
+            "progress": values["progress"],
+            "request_ids": self._request_ids,
+            "failures": [failure.dump() for failure in self._crl_failures],
+        }
+        found = list(self._crl_failures)
+        if values["problem"]:
+            found.insert(0, replace(Failure.read(values["problem"]), remedies=self._result.raw.get("remedies", ())))
+        joined = Failure.join(found)
+        if joined:
+            result["problem"] = {"msg": joined.message, "error_class": joined.error_class}
+            result["remedies"] = list(joined.remedies)
         return result
+
+    @property
+    def _requests(self) -> Requests:
+        return self._result.values["requests"]
 
     def _ask_cas(self) -> None:
         """Obtain the certificates and the revocations that the last call has requested."""
-        if "to_certify" in self._result:
-            self._call({"issuer_problems": self._certify(self._result["to_certify"])})
-        if "to_revoke" in self._result:
-            self._call({"revoked": self._revoke(self._result["to_revoke"])})
+        if self._requests["to_certify"]:
+            self._call_again({"issuer_problems": self._certify(self._requests["to_certify"])})
+        if self._requests["to_revoke"]:
+            self._call_again({"revoked": self._revoke(self._requests["to_revoke"])})
 
     def _has_changed_ca(self) -> bool:
         """Return whether an issuer that was asked for its CRL has another key or expiry than the plan has assumed."""
-        if "assumed_cas" not in self._result:  # nothing can be delivered
+        assumed_cas = self._result.values["assumed_cas"]
+        if assumed_cas is None:
             return False
         for entry in self._options["keys"] or [{}]:
             issuer = entry.get("issuer") or self._options["issuer"]
             ca = present_cas.read_announced(issuer["authority"]) if "authority" in issuer else None
-            if ca and self._result["assumed_cas"].get(ca.ca_id) != ca.not_after:
+            if ca and assumed_cas.get(ca.ca_id) != ca.not_after:
                 return True
         return False
 
-    def _call(self, answers: Mapping[str, Any]) -> None:
-        options = dict(self._options)
-        if answers:
-            options.update(answers, previous=self._result["progress"])
-        self._result = self.run.call("_people_keys", options, duty="archiver")
-        if self._result.get("failed"):
-            raise Stopped(self._result)
+    def _call(self, answers: calls.PeopleOptions) -> None:
+        options: calls.PeopleOptions = {**self._options, **answers}
+        self._result = self.run.call(calls.SERVE_PEOPLE, options, "archiver", self._delivery_options)
+        require_success(self._result)
 
-    def _certify(self, to_certify: Mapping[str, Any]) -> dict[str, str]:
+    def _call_again(self, answers: calls.PeopleOptions) -> None:
+        self._call({**answers, "previous": self._result.values["progress"]})
+
+    def _certify(self, to_certify: Sequence[WaitingKey]) -> dict[str, str]:
         """Obtain the certificates that need errands, and return by key why one has failed."""
-        entries = self._options["keys"]
+        entries = self._options["keys"] or []
         csrs = []
-        for row, item, position in zip(to_certify["rows"], to_certify["keys"], to_certify["entries"], strict=True):
-            # The result has no issuer, which may have a secret.
-            own_issuer = {"issuer": entries[position]["issuer"]} if "issuer" in entries[position] else {}
-            csrs.append(WaitingCsr(row, {**item, **own_issuer}, position))
+        for waiting in to_certify:
+            entry = entries[waiting["position"]]
+            own_issuer = {"issuer": entry["issuer"]} if "issuer" in entry else {}
+            csrs.append(WaitingCsr(waiting["row"], {**waiting["item"], **own_issuer}, waiting["position"]))
         certification = Certification(self.run, self._options["issuer"])
         certification.obtain(csrs)
         return certification.list_causes()
 
-    def _revoke(self, pending: OpenRevocations) -> Sequence[Mapping[str, Any]]:
+    def _revoke(self, pending: OpenRevocations) -> list[RevocationRow]:
         compromised = set(pending["compromised"])
-        offers: list[tuple[int, Mapping[str, Any]]] = []
+        offers: list[tuple[int, Offer]] = []
         for position, issuer in self._list_issuers().items():
             own = revocation_offers.build(issuer, pending["to_revoke"], pending["to_confirm"], CESSATION, compromised)
             offers += [(position, offer) for offer in own]

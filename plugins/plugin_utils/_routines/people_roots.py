@@ -44,7 +44,7 @@ def read_declared(run: Run, entries: Sequence[object]) -> list[object]:
     tickets = []
     for ca in cas:
         if ca.name in names:
-            label = f"read {ca.options['certificate']}"
+            label = f"read {ca.certificate}"
             batch = f"root for people {run.scope} {ca.name}"
             errand = kinds.ReadTrust(host=ca.host, label=label, batch=batch, ca=asdict(ca), renews=False)
             tickets.append(run.send(errand))

@@ -15,26 +15,30 @@ A key's problem stops none of these steps for the other keys.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, TypedDict
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, TypedDict
 
 from ...module_utils._errors import FileMissing, HostError, KeyLost, PolicyRefused
-from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.key_certificate import Row, get_declared_key
+from .._ansible import failures
+from .._ansible.failures import Failure
 from .._declaration import declared_keys, required_archives
-from .._errands import kinds, order, problems
-from .._errands.problems import Problem
+from .._errands import calls, kinds, order
 from .._items import declarations
-from . import declared_csrs, pending_requests, services
+from . import declared_csrs, services
 from .certification import Certification, WaitingCsr
-from .routine import Routine, select_values
-from .run import Run, Stopped
+from .routine import Routine
+from .run import Run, Stopped, require_success
+
+if TYPE_CHECKING:
+    from .._provisioning.pass_results import ProvisionedValues
+    from .._report.registered import ProvisionResult, TokenValues
 
 
 class Inputs(TypedDict, total=False):
     """The role's variables, before the modules validate them."""
 
-    #: The options of provisioned_keys.
-    options: dict[str, Any]
+    options: calls.ProvisionOptions
     tokens: list[Any]
     #: The option ``keys`` of key_export_info, if the role deliver removes the keys that it has delivered.
     exports: list[Any]
@@ -51,10 +55,13 @@ class Provision(Routine[Inputs]):
         super().__init__(run, inputs)
         self._options = inputs["options"]
         self._declared = declarations.read_leniently(self._options["keys"])  # provisioned_keys refuses anything else
-        self._result: TaskResult = {}
-        #: The problems that the summary cannot attribute to one key.
-        self._failures: list[Problem] = []
-        self._lost: list[Problem] = []
+        self._values: ProvisionedValues = {}
+        self._tokens: TokenValues | None = None
+        #: By the key of an item, why its issuer has failed.
+        self._uncertified: dict[str, str] = {}
+        #: The failures that the summary cannot attribute to one key.
+        self._failures: list[Failure] = []
+        self._lost: list[Failure] = []
         self._certification = Certification(run, self._options["issuer"], self._describe_records, creates_cas=True)
         settings = services.Settings(self._options["issuer"], self._options["notifies"], inputs.get("settling_time"))
         self._services = services.Services(run, self._declared, settings)
@@ -70,16 +77,21 @@ class Provision(Routine[Inputs]):
         self._find_cas()  # 4
         self._serve()  # 5
 
-    def build_result(self) -> TaskResult:
-        certification = self._certification.build_problem()
-        found = [*self._failures, *filter(None, [certification]), *self._services.list_problems(), *self._lost]
+    def build_result(self) -> ProvisionResult:
+        found = [*self._failures, self._certification.build_failure(), *self._services.list_failures(), *self._lost]
         return {
-            **self._result,
-            "failures": self._failures,
-            "lost": self._lost,
+            **self._values,
+            "tokens": self._tokens,
+            "uncertified": self._uncertified,
+            "failures": [failure.dump() for failure in self._failures],
+            "lost": [failure.dump() for failure in self._lost],
             "services": self._services.describe(),
-            **problems.build_result(found),
+            **failures.defer(found),
         }
+
+    @property
+    def _certificate_rows(self) -> list[Row]:
+        return self._values.get("certified", {}).get("results", [])
 
     def _require_archives(self) -> None:
         """Check the policy before any key is generated, because csr would notice only keys that need a certificate."""
@@ -100,71 +112,64 @@ class Provision(Routine[Inputs]):
             return
         declared = declared_keys.read(self._options["keys"])
         items = declared_keys.select(declared, "private_key_info", None, False, self.run.warn)
-        options = {"tokens": self.inputs["tokens"], "protected_keys": [item["key"] for item in items]}
-        result = self.run.call("hsm_token", options, duty="archiver", common=["state_dir"])
-        if result.get("failed") and "failed_tokens" not in result:
-            raise Stopped(result)
-        self._result["tokens"] = select_values(result)
-        self._note_failure(result)
+        options = calls.TokenOptions(tokens=self.inputs["tokens"], protected_keys=[item["key"] for item in items])
+        result = self.run.call(calls.CREATE_TOKENS, options, duty="archiver")
+        if not result.is_complete:
+            raise Stopped(result.raw)
+        self._tokens = result.values
+        self._note_failure(result.failure)
 
     def _provision(self) -> None:
-        result = self.run.call("provisioned_keys", {**self._options, "keys": self._skip_delivered()}, duty="archiver")
-        is_lost = result.get("error_class") == KeyLost.__name__
-        has_done_nothing = not (result.get("changed") or "certified" in result or self._result)
-        if result.get("failed") and has_done_nothing and not is_lost:
-            raise Stopped(result)
-        self._result.update(select_values(result))
-        self._result["only_new_certificates"] = list_only_new_certificates(result.get("diff", ()))
-        if is_lost:
-            self._lost.append(problems.read(result))
+        options: calls.ProvisionOptions = {**self._options, "keys": self._skip_delivered()}
+        result = self.run.call(calls.PROVISION, options, duty="archiver")
+        self._values = result.values
+        if result.failure and result.failure.is_any_of(KeyLost):
+            self._lost.append(result.failure)
+        elif result.is_complete or result.changed or self.inputs["tokens"]:  # the summary must show what was done
+            self._note_failure(result.failure)
         else:
-            self._note_failure(result)
+            raise Stopped(result.raw)
 
-    def _skip_delivered(self) -> object:
+    def _skip_delivered(self) -> calls.Items:
         """Return ``keyops_keys`` without the keys that their owners have got, and that the host need not have."""
         keys = self._options["keys"]
         if not self.inputs["exports"]:
             return keys
-        result = self.run.call("key_export_info", {"keys": self.inputs["exports"]}, common=["state_dir"])
-        if result.get("failed"):
-            raise Stopped(result)
-        delivered = {row["key"] for row in result["results"] if row["state"] == "delivered"}
+        exports = require_success(self.run.call(calls.FIND_EXPORTS, calls.KeysOptions(keys=self.inputs["exports"])))
+        delivered = {row["key"] for row in exports["results"] if row["state"] == "delivered"}
         if len(self._declared) != len(keys) or not all(item.has_key for item in self._declared):
             return keys  # provisioned_keys names the mistake
         return [item for item in keys if item["key"] not in delivered]
 
     def _certify(self) -> None:
-        certified = self._result.get("certified", {})
-        waiting = certified.get("waiting") or []
+        waiting = self._values.get("certified", {}).get("waiting", [])
         for level in sorted({row["round"] for row in waiting}):
             rows = [row for row in waiting if row["round"] == level]
             self.run.stage = order.below_cas(level)
             csrs = declared_csrs.describe(self._declared, rows)
             self._certification.obtain(csrs)
-            self._certification.update_rows(certified["results"], csrs)
+            self._certification.update_rows(self._certificate_rows, csrs)
         if not waiting:
             return
 
         # A staged key waits under another path than that of its item.
-        declared_keys_by_path = {row["key"]: row.get("declared_key", row["key"]) for row in waiting}
+        declared_keys_by_path = {row["key"]: get_declared_key(row) for row in waiting}
         self._mark_certified({declared_keys_by_path[path] for path in self._certification.certified}, is_certified=True)
         causes = self._certification.list_causes()
-        self._result["uncertified"] = {declared_keys_by_path[path]: cause for path, cause in causes.items()}
-        self._publish(set(self._result.get("staged", ())).intersection(declared_keys_by_path.values()))
+        self._uncertified = {declared_keys_by_path[path]: cause for path, cause in causes.items()}
+        self._publish(set(self._values.get("staged", ())).intersection(declared_keys_by_path.values()))
 
     def _fail_for_urgent_requests(self) -> None:
-        """Record a problem for each key that cannot wait for the CA's approval."""
-        failed = self._result.get("uncertified", {})
-        rows = [row for row in self._result.get("certified", {}).get("results", ()) if row["key"] not in failed]
-        self._failures += pending_requests.list_problems(rows, self._declared, self.run.play.check_mode).values()
+        rows = [row for row in self._certificate_rows if row["key"] not in self._uncertified]
+        self._failures += self._certification.list_urgent_requests(rows, self._declared)
 
-    def _describe_records(self, csrs: Sequence[WaitingCsr]) -> Mapping[str, Any]:
-        keys = {csr.row["key"] for csr in csrs}
+    def _describe_records(self, csrs: Sequence[WaitingCsr]) -> calls.ProvisionOptions:
+        keys = {csr.key for csr in csrs}
         certified = [item for item in self._declared if item.key in keys]
         return declared_csrs.describe_records(self._options, self._declared, certified, self.run.warn)
 
     def _mark_certified(self, keys: set[str], is_certified: bool) -> None:
-        for row in self._result["certified"]["results"]:
+        for row in self._certificate_rows:
             if row["key"] in keys:
                 row["changed"] = is_certified
 
@@ -172,14 +177,19 @@ class Provision(Routine[Inputs]):
         """Move the complete files of these keys to their paths."""
         if not staged:
             return
-        options = {name: self._options[name] for name in ("issuer", "ahead", "notifies", "key_owner")}
-        options["keys"] = [item for item in self._options["keys"] if item["key"] in staged]
-        self._note_failure(self.run.call("provisioned_keys", options, duty="archiver"))
+        options = calls.ProvisionOptions(
+            keys=[item for item in self._options["keys"] if item["key"] in staged],
+            issuer=self._options["issuer"],
+            ahead=self._options["ahead"],
+            notifies=self._options["notifies"],
+            key_owner=self._options["key_owner"],
+        )
+        self._note_failure(self.run.call(calls.PROVISION, options, duty="archiver").failure)
 
     def _find_cas(self) -> None:
         """Predict the error with which a real run would fail for a CA that does not exist."""
         tickets = []
-        for ca in self._result.get("unchecked_cas", ()):
+        for ca in self._values.get("unchecked_cas", ()):
             path = ca["certificate"]
             batch = f"find {self.run.scope} {ca['host']}:{path}"
             errand = kinds.FindCaCertificate(host=ca["host"], label=f"find {path}", batch=batch, path=path)
@@ -190,29 +200,18 @@ class Provision(Routine[Inputs]):
             if ticket.answer.reply:
                 continue
             missing = FileMissing(f"the CA certificate {ca['certificate']} does not exist: {ca['obstacle']}")
-            problem = ticket.answer.problem or problems.of_error(missing)
+            failure = ticket.answer.failure or Failure.of_error(missing)
             context = f"No certificate for {', '.join(ca['needed_by'])}: the CA on {ca['host']} cannot sign"
-            self._failures.append(problems.add_context(problem, context, HostError))
+            self._failures.append(failure.add_context(context, HostError))
             self._mark_certified(set(ca["needed_by"]), is_certified=False)
 
     def _serve(self) -> None:
-        trust = self._services.update_trust(self.name) if self._result.get("has_trust_files") else {}
-        if self._result.get("services_outdated") or trust.get("served"):
-            changed_keys = [*self._result["changed_keys"], *trust.get("changed_keys", ())]
-            self._services.notify(None, changed_keys, records_loaded=True)
+        trust = services.TrustUpdate()
+        if self._values.get("has_trust_files"):
+            trust = self._services.update_trust(self.name)
+        if self._values.get("services_outdated") or trust.served:
+            self._services.notify(None, [*self._values["changed_keys"], *trust.changed_keys], records_loaded=True)
 
-    def _note_failure(self, result: TaskResult) -> None:
-        if result.get("failed"):
-            self._failures.append(problems.read(result))
-
-
-def list_only_new_certificates(diffs: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Return the keys in whose existing archive records nothing but the certificates has changed."""
-    is_only_certificates: dict[str, bool] = {}
-    for diff in diffs:
-        header = str(diff.get("before_header"))
-        if header.endswith(" (archive)"):
-            key = header.removesuffix(" (archive)")
-            has_no_other_change = diff["before"].get("outdated") == ["certificates"]
-            is_only_certificates[key] = is_only_certificates.get(key, True) and has_no_other_change
-    return [key for key, is_only in is_only_certificates.items() if is_only]
+    def _note_failure(self, failure: Failure | None) -> None:
+        if failure:
+            self._failures.append(failure)

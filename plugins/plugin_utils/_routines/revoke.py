@@ -8,15 +8,17 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from typing import Any, TypedDict
+from typing import TypedDict
 
 from ...module_utils._keys import certificate_parts, pem
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.issuer_types import RevocationRow
+from .._ansible.failures import Failure
 from .._certificates import revocation_outcomes
 from .._certificates.issuer_kinds.tasks_issuer import TasksIssuer
-from .._errands import kinds
-from .._errands.problems import Problem
+from .._certificates.revocation_offers import Offer
+from .._certificates.revocation_outcomes import Attempt, RevokedValues
+from .._errands import calls, kinds
 from . import former_issuers
 from .routine import Routine
 from .run import Run, Ticket
@@ -26,7 +28,7 @@ class Inputs(TypedDict, total=False):
     """The variables of the file revoke.yml in the role certify."""
 
     #: For each issuer, the options of issuer_revocation.
-    offers: list[dict[str, Any]]
+    offers: list[Offer]
     #: The vault with which a CA compares its records, if that is not the archiver's.
     vault: object
 
@@ -38,7 +40,7 @@ class Revoke(Routine[Inputs]):
 
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
-        self._rows: Sequence[object] = []
+        self._rows: Sequence[RevocationRow] = []
 
     def proceed(self) -> None:
         offers = list(enumerate(self.inputs["offers"]))
@@ -49,56 +51,55 @@ class Revoke(Routine[Inputs]):
         return {"revoked": self._rows}
 
 
-def ask_issuers(
-    run: Run, offers: Sequence[tuple[int, Mapping[str, Any]]], vault: Mapping[str, object]
-) -> Sequence[Mapping[str, Any]]:
+def ask_issuers(run: Run, offers: Sequence[tuple[int, Offer]], vault: Mapping[str, object]) -> list[RevocationRow]:
     """Ask each issuer in ``offers`` to revoke its certificates, and then the other CAs. Return the merged rows.
 
     Args:
         offers: Each with the index, in the role's ``__keyops_items``, of an item that has its issuer.
         vault: The option ``vault``; if empty, the archiver's is used.
     """
-    attempts: list[dict[str, Any]] = []
-    tickets: list[tuple[dict[str, Any], Ticket[TaskResult]]] = []
+    attempts: list[Attempt] = []
+    tickets: list[tuple[Attempt, Ticket[RevokedValues]]] = []
     task_tickets: list[tuple[RevocationRow, Ticket[None]]] = []
     for position, offer in offers:
         if not offer["certificates"]:
             continue
-        options = {"reason": "cessationOfOperation", **offer, **vault}
-        result = run.call("issuer_revocation", options, duty=None if vault else "archiver", common=())
-        attempt = {"certificates": offer["certificates"], "result": result}
+        options: Offer = {"reason": "cessationOfOperation", **offer}
+        result = run.call(calls.REVOKE_AT_ISSUER, options, duty=None if vault else "archiver", settings=vault)
+        waits_for = result.values.get("waiting")
+        attempt = Attempt(certificates=offer["certificates"], result=kinds.describe_revocations(result))
         attempts.append(attempt)
-        if result.get("waiting") == "pki":
+        if waits_for == "pki":
             attempt["result"] = _revoke_at_engine(run, offer)
-        elif result.get("waiting") == "authority":
+        elif waits_for == "authority":
             tickets.append((attempt, _send_to_ca(run, position, offer)))
-        elif result.get("waiting") == "tasks":
+        elif waits_for == "tasks":
             issuer = TasksIssuer(offer["issuer"]["tasks"])
             if _is_ambiguous(issuer, offers):
-                _leave_to_operator(issuer, result["results"])
+                _leave_to_operator(issuer, attempt["result"]["results"])
             else:
-                task_tickets += _send_to_tasks(run, position, issuer, options, result["results"])
+                task_tickets += _send_to_tasks(run, position, issuer, options, attempt["result"]["results"])
 
     if tickets or task_tickets:
         run.wait()
     for attempt, ticket in tickets:
-        attempt["result"] = ticket.answer.reply or ticket.answer.problem
+        attempt["result"] = kinds.read_revocations(ticket.answer)
     for row, task_ticket in task_tickets:
-        _apply_answer(row, task_ticket.answer.problem)
+        _apply_answer(row, task_ticket.answer.failure)
     rows = revocation_outcomes.merge(attempts)
     return former_issuers.ask(run, [offer for _position, offer in offers], rows)
 
 
-def _revoke_at_engine(run: Run, offer: Mapping[str, Any]) -> TaskResult:
+def _revoke_at_engine(run: Run, offer: Offer) -> RevokedValues:
     """Revoke at a PKI engine on the server of ``keyops_vault``."""
     settings = offer["issuer"]["pki"]
-    options = {"certificates": offer["certificates"]}
+    options = calls.EngineOptions(certificates=offer["certificates"])
     if "mount" in settings:
         options["mount"] = settings["mount"]
-    return run.call("vault_revocation", options, duty="archiver", common=())
+    return kinds.describe_revocations(run.call(calls.REVOKE_AT_ENGINE, options, duty="archiver"))
 
 
-def _send_to_ca(run: Run, position: int, offer: Mapping[str, Any]) -> Ticket[TaskResult]:
+def _send_to_ca(run: Run, position: int, offer: Offer) -> Ticket[RevokedValues]:
     settings = offer["issuer"]["authority"]
     errand = kinds.RevokeCertificates(
         host=str(settings.get("host") or ""),
@@ -110,7 +111,7 @@ def _send_to_ca(run: Run, position: int, offer: Mapping[str, Any]) -> Ticket[Tas
     return run.send(errand)
 
 
-def _is_ambiguous(issuer: TasksIssuer, offers: Sequence[tuple[int, Mapping[str, Any]]]) -> bool:
+def _is_ambiguous(issuer: TasksIssuer, offers: Sequence[tuple[int, Offer]]) -> bool:
     """Return whether another issuer in ``offers`` has the same identifier in the vault's notes as this one."""
     for _position, offer in offers:
         other = offer["issuer"]
@@ -129,7 +130,7 @@ def _leave_to_operator(issuer: TasksIssuer, rows: Sequence[RevocationRow]) -> No
 
 
 def _send_to_tasks(
-    run: Run, position: int, issuer: TasksIssuer, offer: Mapping[str, Any], rows: Sequence[RevocationRow]
+    run: Run, position: int, issuer: TasksIssuer, offer: Offer, rows: Sequence[RevocationRow]
 ) -> list[tuple[RevocationRow, Ticket[None]]]:
     """Send an errand for each certificate that waits for the user's tasks, and return it with its row."""
     tickets = []
@@ -157,10 +158,10 @@ def _format_serial(certificate: bytes) -> str:
     return (serial.removeprefix(b"\0") or serial).hex()
 
 
-def _apply_answer(row: RevocationRow, problem: Problem | None) -> None:
+def _apply_answer(row: RevocationRow, failure: Failure | None) -> None:
     """Put the outcome of the user's tasks into a certificate's row."""
-    if problem:
-        row["problem"] = problem["msg"]
+    if failure:
+        row["problem"] = failure.message
     else:
         row["state"] = "revoked"
         row["changed"] = True

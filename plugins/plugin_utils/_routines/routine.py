@@ -7,35 +7,20 @@
 from __future__ import annotations
 
 import abc
-import dataclasses
 from collections.abc import Mapping
 from typing import Any, ClassVar, Generic, TypedDict, TypeVar
 
 from ...module_utils._errors import KeyopsError
 from ...module_utils._protocol.common import TaskResult
 from .._ansible import run_files
+from .._ansible.failures import Failure
 from .._ansible.lifecycle_action import HostUnreachable
 from .._ansible.play_access import PlayAccess
-from .._errands import order, problems
+from .._errands import order
 from .._errands.board import Board, Pause
 from .run import WAIT, Journal, Paused, Run, Stopped
 
 InputsT = TypeVar("InputsT")
-
-#: The members of a module's result that belong to the task that has run it, or that describe its failure.
-_OF_TASK = (
-    "is_resumed",
-    "fails_later",
-    "changed",
-    "diff",
-    "warnings",
-    "failed",
-    "exception",
-    "msg",
-    "error_class",
-    "remedies",
-    "waits",
-)
 
 
 class Routine(abc.ABC, Generic[InputsT]):
@@ -55,8 +40,8 @@ class Routine(abc.ABC, Generic[InputsT]):
         """Do the work, from its beginning."""
 
     @abc.abstractmethod
-    def build_result(self) -> TaskResult:
-        """Return the result of all steps so far. It has ``fails_later`` if there is a problem."""
+    def build_result(self) -> Mapping[str, object]:
+        """Return the result of all steps so far, which the role registers (_report/registered.py)."""
 
 
 class _State(TypedDict):
@@ -81,7 +66,7 @@ def advance(routine_class: type[Routine[Any]], play: PlayAccess, options: Mappin
         answers = board.collect_answers()
         if answers is None:
             return _keep_waiting(board, play, state)
-        state["journal"].append((WAIT, [dataclasses.asdict(answer) for answer in answers]))
+        state["journal"].append((WAIT, [answer.dump() for answer in answers]))
     else:
         state = _start(routine_class.name, play, state)
 
@@ -104,11 +89,6 @@ def advance(routine_class: type[Routine[Any]], play: PlayAccess, options: Mappin
     return play.add_changes(state["result"])
 
 
-def select_values(result: Mapping[str, Any]) -> TaskResult:
-    """Return those members of a module's result that later tasks of a routine return again."""
-    return {name: value for name, value in result.items() if name not in _OF_TASK}
-
-
 def _start(routine: str, play: PlayAccess, earlier: _State | None) -> _State:
     """Return the state of a routine that starts now. It counts the starts, because a loop repeats one call site."""
     starts = dict(earlier["starts"]) if earlier else {}
@@ -127,11 +107,11 @@ def _proceed(routine: Routine[Any], board: Board, state: _State) -> TaskResult |
     except Stopped as interruption:
         return interruption.result
     except KeyopsError as error:
-        return {"failed": True, **problems.of_error(error)}
+        return {"failed": True, **Failure.of_error(error).dump()}
     except HostUnreachable as error:
         return {"unreachable": True, "msg": str(error)}
     else:
-        state["result"] = routine.build_result()
+        state["result"] = dict(routine.build_result())
         state["journal"] = []
     return None
 

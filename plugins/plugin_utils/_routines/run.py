@@ -14,16 +14,18 @@ change between tasks through ``remember``.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import Any, Generic, TypeVar
 
 from ...module_utils._errors import OptionError, StateError
 from ...module_utils._protocol.common import TaskResult
+from .._ansible.failures import Failure
 from .._ansible.lifecycle_action import HostUnreachable
+from .._ansible.module_calls import Call, CallResult, OptionsT, ValuesT
 from .._ansible.play_access import Entry, PlayAccess
-from .._errands import order, problems
+from .._errands import order
 from .._errands.board import Pause
-from .._errands.errand import Answer, Errand, ReplyT
+from .._errands.errand import Answer, DumpedAnswer, Errand, ReplyT
 
 ValueT = TypeVar("ValueT")
 #: The name and the result of each step so far, as JSON values.
@@ -43,9 +45,17 @@ class Paused(Exception):
 class Stopped(Exception):
     """Fails a task at once, because its host or the vault has failed and no other key can be served."""
 
-    def __init__(self, result: TaskResult) -> None:
+    def __init__(self, result: Mapping[str, Any]) -> None:
         super().__init__()
-        self.result = result
+        self.result = dict(result)
+        self.failure = Failure.read(result)
+
+
+def require_success(result: CallResult[ValuesT]) -> ValuesT:
+    """Return a module's values, or stop the routine if it has failed."""
+    if result.failure:
+        raise Stopped(result.raw)
+    return result.values
 
 
 class Ticket(Generic[ReplyT]):
@@ -80,17 +90,17 @@ class Run:
 
     def call(
         self,
-        module: str,
-        options: Mapping[str, Any],
+        call: Call[OptionsT, ValuesT],
+        options: OptionsT,
         duty: str | None = None,
-        common: Sequence[str] = ("state_dir", "policy"),
+        settings: Mapping[str, object] | None = None,
         entry: Entry | None = None,
-    ) -> TaskResult:
+    ) -> CallResult[ValuesT]:
         """Run a module once, and return its result, even if that is a failure.
 
         Args:
             duty: The module gets the vault with this login. Only then is that evaluated.
-            common: The task's own options that the module gets too.
+            settings: Further options of the user, which are passed on unread.
             entry: See ``PlayAccess.run_module``.
 
         Raises:
@@ -98,20 +108,21 @@ class Run:
         """
 
         def run_module() -> TaskResult:
-            shared = {name: self._common_options[name] for name in common if name in self._common_options}
+            shared = {name: self._common_options[name] for name in call.common if name in self._common_options}
             try:
                 vault = self.play.select_vault(duty) if duty else {}
             except OptionError as error:
-                return {"changed": False, "failed": True, **problems.of_error(error)}
+                return {"changed": False, "failed": True, **Failure.of_error(error).dump()}
             try:
-                return self.play.run_module(module, {**shared, **vault, **options}, entry)
+                return self.play.run_module(call.module, {**shared, **vault, **(settings or {}), **options}, entry)
             except HostUnreachable as error:  # journaled, because a routine may still wait before it passes that on
                 return {"unreachable": True, "msg": str(error)}
 
-        result = self._take_step(module, run_module)
-        if result.get("unreachable"):
-            raise HostUnreachable(result["msg"])
-        self.has_changed |= bool(result.get("changed"))
+        returned = self._take_step(call.module, run_module)
+        if returned.get("unreachable"):
+            raise HostUnreachable(returned["msg"])
+        result = call.read(returned)
+        self.has_changed |= result.changed
         return result
 
     def get_common_option(self, name: str) -> Any:
@@ -141,7 +152,7 @@ class Run:
     def wait_for_round(self, is_final: bool = False) -> None:
         """Wait as ``wait`` does, and at least until the other hosts have finished the present task."""
 
-        def pause() -> list[dict[str, Any]]:
+        def pause() -> list[DumpedAnswer]:
             errands = [ticket.errand for ticket in self._tickets]
             raise Paused(Pause(errands, self.stage, is_final, self.owes_notification))
 
@@ -149,7 +160,7 @@ class Run:
         if len(answers) != len(self._tickets):
             raise _explain_changed_inputs()
         for ticket, answer in zip(self._tickets, answers, strict=True):
-            ticket.answer = Answer(**answer)
+            ticket.answer = Answer.load(answer)
         self._tickets = []
         self._reached_stage = self.stage
 

@@ -6,14 +6,17 @@
 
 from __future__ import annotations
 
-from typing import Any, TypedDict
+from typing import TYPE_CHECKING, Any, TypedDict
 
-from ...module_utils._protocol.common import TaskResult
+from .._ansible import failures
 from .._declaration import declared_keys
-from .._errands import problems
 from . import services
 from .routine import Routine
 from .run import Run
+
+if TYPE_CHECKING:
+    from .._report.registered import ServeResult
+    from .._rotation.rotation_results import OutcomeRow
 
 
 class Inputs(TypedDict, total=False):
@@ -33,7 +36,7 @@ class Inputs(TypedDict, total=False):
     #: Whether the play's handlers are notified of those files.
     handlers: bool
     #: The ``outcomes`` of the rotation.
-    outcomes: dict[str, Any]
+    outcomes: dict[str, OutcomeRow]
 
 
 class Serve(Routine[Inputs]):
@@ -57,8 +60,8 @@ class Serve(Routine[Inputs]):
         outcomes = inputs.get("outcomes", {})
         replaced = [key for key, row in outcomes.items() if row["outcome"] in ("rotated", "renewed")]
         trust = self._services.update_trust(inputs["distributes_after"], replaced)
-        if trust.get("served"):
-            self._services.notify(trust["served"], trust["changed_keys"], inputs.get("handlers", False))
+        if trust.served:
+            self._services.notify(trust.served, trust.changed_keys, inputs.get("handlers", False))
 
-    def build_result(self) -> TaskResult:
-        return {"services": self._services.describe(), **problems.build_result(self._services.list_problems())}
+    def build_result(self) -> ServeResult:
+        return {"services": self._services.describe(), **failures.defer(self._services.list_failures())}

@@ -9,17 +9,22 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ...module_utils._errors import StateError
-from ...module_utils._protocol.common import TaskResult
+from .._ansible.ca_inventory import InventoryCa
+from .._ansible.failures import Failure
+from .._ansible.module_calls import CallResult
 from .._declaration import declared_keys
-from .._errands import kinds, order, problems
+from .._errands import calls, kinds, order
 from .._errands.errand import Answer
-from .._errands.problems import Problem
 from .._items.declarations import Declaration
 from .._tasks import key_services
 from .run import Run
+
+if TYPE_CHECKING:
+    from .._provisioning.service_outcomes import Notification
+    from .._report.registered import ServicesReport
 
 
 @dataclass(frozen=True)
@@ -37,11 +42,28 @@ class Settings:
     duty: str = "archiver"
 
 
+@dataclass(frozen=True)
+class TrustUpdate:
+    """The outcome for ``ca_file`` and ``crl_file``.
+
+    Attributes:
+        written: The files that have changed.
+        changed_keys: The keys of their items.
+        served: The keys whose services must be notified.
+    """
+
+    written: Sequence[str] = ()
+    changed_keys: Sequence[str] = ()
+    served: Sequence[str] = ()
+    failure: Failure | None = None
+
+
 class Services:
     """The services of one host.
 
     Attributes:
         is_down: Whether a service has not come back, which stops later batches.
+        failure: That of the last notification.
     """
 
     def __init__(self, run: Run, declared: Sequence[Declaration], settings: Settings) -> None:
@@ -49,8 +71,9 @@ class Services:
         self._run = run
         self._declared = declared
         self._settings = settings
-        self._notified: TaskResult = {}
-        self._trust: TaskResult = {}
+        self.failure: Failure | None = None
+        self._notification: Notification | None = None
+        self._trust = TrustUpdate()
 
     def notify(
         self,
@@ -58,8 +81,8 @@ class Services:
         changed_keys: Sequence[str],
         runs_handlers: bool = False,
         records_loaded: bool = False,
-    ) -> TaskResult:
-        """Notify and verify the services, and return the last result of key_services; nothing if no key has any.
+    ) -> Notification | None:
+        """Notify and verify the services, and return what was observed; None without services, or if the host fails.
 
         Args:
             keys: The keys whose services are meant. If None, all keys that have services.
@@ -68,25 +91,28 @@ class Services:
         """
         run = self._run
         settings = self._settings
-        options: dict[str, Any] = {"keys": self._select_items(keys), "manage_services": True}
+        options = calls.ServiceOptions(keys=self._select_items(keys), manage_services=True)
         if not options["keys"]:
-            return {}
+            return None
         if settings.settling_time is not None:
             options["settling_time"] = settings.settling_time
 
         first_duty = settings.duty if records_loaded else None
-        result = run.call("key_services", {**options, "changed_keys": changed_keys}, first_duty, common=["state_dir"])
+        first_options: calls.ServiceOptions = {**options, "changed_keys": changed_keys}
+        result = run.call(calls.NOTIFY, first_options, first_duty)
         # A key that its services reject is restored once, so this repeats at most once.
-        while "notification" in result and result["notification"]["pending"]:
-            failure = self._run_user_tasks(result["switched"], runs_handlers)
-            observed = {**result["observed"], "failure": failure}
-            result = run.call("key_services", {**options, "observed": observed}, settings.duty, common=["state_dir"])
-        self._notified = result
-        self.is_down |= bool(result.get("notification", {}).get("down"))
-        return result
+        while result.is_complete and result.values["notification"]["pending"]:
+            cause = self._run_user_tasks(result.values["switched"], runs_handlers)
+            options["observed"] = {**result.values["observed"], "failure": cause}
+            result = run.call(calls.NOTIFY, options, settings.duty)
+        self.failure = result.failure
+        self._notification = result.values["notification"] if result.is_complete else None
+        if self._notification and self._notification["down"]:
+            self.is_down = True
+        return self._notification
 
-    def update_trust(self, caller: str, predicted_keys: Sequence[str] = ()) -> TaskResult:
-        """Write ``ca_file`` and ``crl_file`` when no CA changes any more, and return the result of ``Member.update``.
+    def update_trust(self, caller: str, predicted_keys: Sequence[str] = ()) -> TrustUpdate:
+        """Write ``ca_file`` and ``crl_file`` when no CA changes any more, and return the outcome.
 
         The arguments are those of a ``Membership``.
         """
@@ -97,40 +123,45 @@ class Services:
         items = declared_keys.select(self._declared, "key_services", self._settings.issuer, True, run.warn)
         membership = members.Membership(run.play, caller, f"{run.scope} {caller}", predicted_keys)
 
-        def call(step: members.TrustStep) -> TaskResult:
+        def call(step: members.TrustStep) -> CallResult[members.TrustValues]:
             entry = partial(key_services.run_as_member, membership, step)
-            return run.call("key_services", {"keys": items}, "archiver", common=["state_dir"], entry=entry)
+            return run.call(calls.UPDATE_TRUST, calls.KeysOptions(keys=items), "archiver", entry=entry)
 
-        self._trust = call(members.Member.plan)
-        if "visits" not in self._trust:  # it has failed, or the host is out of service
+        plan = call(members.Member.plan)
+        if plan.failure or not plan.values["is_member"]:
+            self._trust = TrustUpdate(failure=plan.failure)
             return self._trust
         tickets = {}
-        for visit in self._trust["visits"]:
-            ca = visit["ca"]
-            label = f"read {ca['options']['certificate']}"
-            errand = kinds.ReadTrust(host=ca["host"], label=label, batch=visit["topic"], ca=ca, renews=visit["renews"])
-            tickets[ca["name"]] = run.send(errand)
+        for visit in plan.values["visits"]:
+            ca = InventoryCa(**visit["ca"])
+            label = f"read {ca.certificate}"
+            errand = kinds.ReadTrust(
+                host=ca.host, label=label, batch=visit["topic"], ca=visit["ca"], renews=visit["renews"]
+            )
+            tickets[ca.name] = run.send(errand)
         run.stage = order.TRUST
         run.wait()
         reported = {name: _read_report(ticket.answer) for name, ticket in tickets.items()}
-        self._trust = call(partial(members.Member.update, reported=reported))
+        result = call(partial(members.Member.update, reported=reported))
+        values = result.values
+        written = []
+        for row in values.get("results") or ():
+            written += row["written"]
+        self._trust = TrustUpdate(written, values.get("changed_keys", ()), values.get("served", ()), result.failure)
         return self._trust
 
-    def list_problems(self) -> list[Problem]:
-        """Return the problems of the trust files and of the last notification."""
-        return [problems.read(result) for result in (self._trust, self._notified) if result.get("failed")]
+    def list_failures(self) -> list[Failure]:
+        """Return the failures of the trust files and of the last notification."""
+        return [failure for failure in (self._trust.failure, self.failure) if failure]
 
-    def describe(self) -> dict[str, Any]:
+    def describe(self) -> ServicesReport:
         """Return the member ``services`` of a routine's result, for the summary and for later batches."""
-        notification = self._notified.get("notification", {})
-        written = []
-        for row in self._trust.get("results") or ():
-            written += row["written"]
+        notification = self._notification
         return {
             "is_down": self.is_down,
-            "errors": notification.get("errors", {}),
-            "not_notified": notification.get("not_notified", {}),
-            "trust_files": written,
+            "errors": notification["errors"] if notification else {},
+            "not_notified": notification["not_notified"] if notification else {},
+            "trust_files": list(self._trust.written),
         }
 
     def _select_items(self, keys: Sequence[str] | None) -> list[declared_keys.ModuleItem]:
@@ -151,12 +182,12 @@ class Services:
         self._run.owes_notification = True
         self._run.wait()
         self._run.owes_notification = False
-        return ticket.answer.problem["msg"] if ticket.answer.problem else None
+        return ticket.answer.failure.message if ticket.answer.failure else None
 
 
 def _read_report(answer: Answer[Mapping[str, Any]]) -> Mapping[str, Any]:
     """Return the fields of a ``CaReport``, also for a CA that could not be asked."""
-    if answer.problem is None:
+    if answer.failure is None:
         return answer.reply or {}
-    error = {"class": StateError.__name__, "message": answer.problem["msg"]}
-    return {"problem": error, "remedies": answer.problem["remedies"]}
+    error = {"class": StateError.__name__, "message": answer.failure.message}
+    return {"problem": error, "remedies": list(answer.failure.remedies)}

@@ -11,9 +11,9 @@ from typing import Any, ClassVar
 from ...module_utils._errors import KeyopsError
 from ...module_utils._protocol.common import TaskResult
 from .._ansible import ansible_internals
+from .._ansible.failures import Failure
 from .._ansible.lifecycle_action import LifecycleAction
-from .._ansible.play_access import Entry, PlayAccess
-from .._errands import problems
+from .._ansible.play_access import Entry, PlayAccess, StatResult
 from . import routine
 
 
@@ -40,7 +40,7 @@ class CallingAction(LifecycleAction):
             ansible_internals.require_evaluated(self._user_options)
             return self.work(self._access_play(self._variables), self._user_options)
         except KeyopsError as error:
-            return {"changed": False, "failed": True, **problems.of_error(error)}
+            return {"changed": False, "failed": True, **Failure.of_error(error).dump()}
 
     def _access_play(self, variables: dict[str, Any]) -> PlayAccess:
         def run_action(
@@ -48,14 +48,15 @@ class CallingAction(LifecycleAction):
         ) -> TaskResult:
             def configure(action: LifecycleAction) -> None:
                 action.entry = entry
-                action.notes_failure = False  # the caller decides whether its host fails
+                action.is_called = True
                 action.fails_if_unreachable |= fails_if_unreachable
 
             return self.run_action(name, options, variables, configure)
 
-        def stat(path: str) -> TaskResult:
+        def stat(path: str) -> StatResult:
             options = {"path": path, "follow": True, "get_attributes": False, "get_checksum": False, "get_mime": False}
-            return self.run_module("ansible.builtin.stat", options, variables)
+            result: Any = self.run_module("ansible.builtin.stat", options, variables)
+            return result
 
         return PlayAccess(
             host=str(variables["inventory_hostname"]),

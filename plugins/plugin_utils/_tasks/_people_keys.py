@@ -23,6 +23,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Any, TypedDict
 
 from ...module_utils._algorithms import SIGNING
 from ...module_utils._errors import BannedRefused, OptionError
@@ -32,9 +33,11 @@ from ...module_utils._keys.identity import key_id_of_certificate
 from ...module_utils._protocol import _people_keys as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.key_archive import ArchiveSettings
+from ...module_utils._protocol.key_certificate import WaitingRow
 from ...module_utils._remedies import offer
 from ...module_utils._statements.codec import check_reason
 from .._ansible.controller_task import ControllerTask
+from .._ansible.failures import FailureValues
 from .._ansible.host_reply import explain_malformed_reply
 from .._certificates import due_dates
 from .._incidents.owner_keys import KnownKeys
@@ -89,13 +92,46 @@ _WORK_FIELDS = {"keys": dict, "digest": str, "is_released": bool}
 _MAX_NAMED_PEOPLE = 10
 
 
+class WaitingKey(TypedDict):
+    """A CSR that needs an errand."""
+
+    row: WaitingRow
+    #: Its key, as an item of ``keyops_keys`` without an issuer, which may have a secret.
+    item: dict[str, Any]
+    #: The index of its entry in the option ``keys``.
+    position: int
+
+
+class Requests(TypedDict):
+    """What the role must do before it calls the module again."""
+
+    needs_roots: bool
+    to_certify: list[WaitingKey]
+    to_revoke: protocol.OpenRevocations | None
+    to_recover: list[protocol.HistoryRequest]
+
+
+class PeopleValues(TypedDict):
+    """The module's return values."""
+
+    requests: Requests
+    progress: protocol.Progress
+    totals: protocol.Totals
+    awaited: protocol.Awaited
+    lines: list[str]
+    #: By key identifier, the expiry of each CA that the plan has assumed. None if nothing can be delivered.
+    assumed_cas: dict[str, str] | None
+    #: Names every person who has a problem. The module has not failed.
+    problem: FailureValues | None
+
+
 def run(task: _Task) -> TaskResult:
     """Carry out as much as is possible without further tasks, and return the summary and what the role must do."""
     people_run = _prepare(task)  # 1
     if task.params["previous"] is None:
         _warn_of_repeated_orders(people_run)
     histories.read_results(people_run, task.params["history_results"] or ())
-    result = _carry_out(people_run, task)
+    requests = _carry_out(people_run, task)
 
     if not task.check_mode and deliveries.has_released_earlier_file(people_run):
         first_pass = people_run
@@ -103,11 +139,11 @@ def run(task: _Task) -> TaskResult:
         people_run.progress = first_pass.progress
         people_run.warnings += first_pass.warnings
         people_run.changed = True
-        result = _carry_out(people_run, task)
-    return {**result, **_report(people_run)}
+        requests = _carry_out(people_run, task)
+    return _report(people_run, requests)
 
 
-def _carry_out(people_run: PeopleRun, task: _Task) -> TaskResult:
+def _carry_out(people_run: PeopleRun, task: _Task) -> Requests:
     """Run steps 2 to 5, and return what the role must do."""
     params = task.params
     _report_plan(people_run)
@@ -116,7 +152,7 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> TaskResult:
     everyone = {**people_run.observed.people.by_id, **people_run.people}
     certificates_in_use.DeliveredCas(task.vault, task.check_mode).include_people(everyone.values())
 
-    result: TaskResult = {}
+    requests = Requests(needs_roots=False, to_certify=[], to_revoke=None, to_recover=[])
     obstacles = Obstacles()
     with obstacles:
         if people_run.observed.is_station_known:
@@ -124,7 +160,7 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> TaskResult:
             leftovers.remove(people_run)  # 3
             address_book.update(people_run)
         if people_run.wanted.can_deliver:
-            result = _deliver(people_run, task)  # 4
+            _deliver(people_run, task, requests)  # 4
     with obstacles:
         if people_run.observed.is_station_known:
             waiting_table.update(people_run)
@@ -132,32 +168,31 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> TaskResult:
 
     pending = revoking.update(people_run, params["revoked"], params["revoked_by_hand"])  # 5
     if any(pending.values()) and not task.check_mode:
-        result["to_revoke"] = pending
-    return result
+        requests["to_revoke"] = pending
+    return requests
 
 
-def _deliver(people_run: PeopleRun, task: _Task) -> TaskResult:
-    """Run step 4, and return the CSRs and the recovery requests that it leaves to the role."""
+def _deliver(people_run: PeopleRun, task: _Task, requests: Requests) -> None:
+    """Run step 4, and add what it leaves to the role to ``requests``."""
     params = task.params
     recipient = people_run.settings.recipient
     if recipient:
         people_run.warnings += help_desk.warn_of_expiry(recipient, people_run.observed.now)
         people_run.warnings += help_desk.warn_of_former_key(recipient, people_run.list_deliveries())
 
-    result: TaskResult = {}
     if task.check_mode:
-        requests = deliveries.predict(people_run)
+        to_recover = deliveries.predict(people_run)
     elif params["previous"] is None and ca_certificates.needs_declared_roots(people_run):
         deliveries.postpone(people_run)
-        return {"needs_roots": True}
+        requests["needs_roots"] = True
+        return
     else:
         csrs = deliveries.deliver_new_keys(people_run, params["issuer_problems"])
-        requests = deliveries.deliver_histories(people_run, csrs)
-        if csrs.rows:
-            result["to_certify"] = {"rows": csrs.rows, "keys": csrs.items, "entries": csrs.entries}
-    if requests and params["history_results"] is None:
-        result["to_recover"] = requests
-    return result
+        to_recover = deliveries.deliver_histories(people_run, csrs)
+        for row, item, position in zip(csrs.rows, csrs.items, csrs.entries, strict=True):
+            requests["to_certify"].append(WaitingKey(row=row, item=item, position=position))
+    if params["history_results"] is None:
+        requests["to_recover"] = to_recover
 
 
 def _prepare(task: _Task) -> PeopleRun:
@@ -440,18 +475,19 @@ def _report_plan(people_run: PeopleRun) -> None:
         people_run.warnings.append(f"the note {path} in the vault is damaged, so the person's earlier state applies")
 
 
-def _report(people_run: PeopleRun) -> TaskResult:
-    """Return the return values that every call has."""
-    lines = summary.format_lines(people_run)
-    result: TaskResult = {
-        "changed": people_run.changed,
-        "progress": people_run.progress,
-        "totals": summary.count(people_run),
-        "lines": lines,
-        "warnings": list(dict.fromkeys(people_run.warnings)),
-    }
-    if people_run.wanted.can_deliver:
-        result["assumed_cas"] = unfit_keys.describe_cas(people_run.observed)
+def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:
+    """Return the task's result."""
+    failure = summary.build_failure(people_run)
+    values = PeopleValues(
+        requests=requests,
+        progress=people_run.progress,
+        totals=summary.count(people_run),
+        awaited=summary.count_awaited(people_run),
+        lines=summary.format_lines(people_run),
+        assumed_cas=unfit_keys.describe_cas(people_run.observed) if people_run.wanted.can_deliver else None,
+        problem=failure.dump() if failure else None,
+    )
+    result: TaskResult = {"changed": people_run.changed, "warnings": list(dict.fromkeys(people_run.warnings)), **values}
     events = people_run.progress["events"]
     if people_run.changed and events:
         changes = [f"{event}: {', '.join(subjects)}\n" for event, subjects in events.items()]
@@ -459,7 +495,4 @@ def _report(people_run: PeopleRun) -> TaskResult:
     compared = row_changes.build_diff(people_run.plan.changes, people_run.observed.people)
     if compared["after"]:
         result["diff"] = [compared, *result.get("diff", [])]
-    failure = summary.build_failure(people_run)
-    if failure:
-        result["problem"] = {"msg": failure.message, "error_class": failure.error_class}
     return result

@@ -24,8 +24,8 @@ from ...module_utils._protocol.common import TaskResult
 from ...module_utils._stores import spellings
 from ...module_utils._stores.location import KeyLocation
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import HostFailed, add_warnings, explain_malformed_reply
-from .._ansible.outcomes import Failure
+from .._ansible.failures import Failure
+from .._ansible.host_reply import KeysFailed, add_warnings, explain_malformed_reply
 from .._ledger import holders, holdings
 from .._ledger.key_evidence import KeyEvidence
 from .._removal.token_removal import format_hosts
@@ -56,7 +56,7 @@ def run(task: _Task) -> TaskResult:
 
 
 def _require_no_failures(result: TaskResult) -> TaskResult:
-    """Return the host's result, or raise HostFailed with it if it has ``failed_tokens``."""
+    """Return the host's result, or raise KeysFailed with it if it has ``failed_tokens``."""
     if not result.get("failed_tokens"):
         return result
     errors = result["failed_tokens"]
@@ -64,7 +64,7 @@ def _require_no_failures(result: TaskResult) -> TaskResult:
         if not isinstance(errors, dict) or not all(map(_is_error_row, errors.values())):
             raise FormatError("they are not errors")
     failure = Failure.of_keys(errors).build_result()
-    raise HostFailed({**result, **failure, "msg": escape_controls(failure["msg"])})
+    raise KeysFailed({**result, **failure, "msg": escape_controls(failure["msg"])})
 
 
 def _is_error_row(value: object) -> bool:

@@ -44,8 +44,8 @@ from ...module_utils._usage import usages
 from ...module_utils._usage.eligibility import check_against_vault
 from .._ansible import controller_paths, stray_secrets
 from .._ansible.controller_task import ControllerTask
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, HostReply, add_warnings, explain_malformed_reply
-from .._ansible.outcomes import Failure
 from .._ledger import (
     certificates_in_use,
     delivered_certificates,

@@ -23,8 +23,9 @@ from ...module_utils._protocol import key_services as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._remedies import offer
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import HostFailed, add_warnings, explain_malformed_reply
-from .._ansible.outcomes import Failure, Outcome
+from .._ansible.failures import Failure
+from .._ansible.host_reply import KeysFailed, add_warnings, explain_malformed_reply
+from .._ansible.outcomes import Outcome
 from .._certificates import observed_certificates
 from .._ledger import host_claims
 from .._ledger.entries import observed_keys
@@ -43,7 +44,7 @@ def run(task: _Task) -> TaskResult:
     """Run the step that the option ``observed`` selects.
 
     Raises:
-        HostFailed: A key has a problem. The result is complete.
+        KeysFailed: A key has a problem.
     """
     observed = task.params["observed"]
     if observed is None:
@@ -61,7 +62,7 @@ def run(task: _Task) -> TaskResult:
     result["services"] = service_outcomes.list_services(notification["pending"])
     result["switched"] = [row for row in notification["pending"] if row["old_key_id"]]
     if notification["errors"]:
-        raise HostFailed({**result, **Failure.of_keys(notification["errors"]).build_result()})
+        raise KeysFailed({**result, **Failure.of_keys(notification["errors"]).build_result()})
     return result
 
 
@@ -72,7 +73,7 @@ def run_as_member(membership: members.Membership, step: members.TrustStep, task:
 
     host = task.describe_host()
     if not members.is_member(host, task.params["keys"]):
-        return {"changed": False, "results": []}
+        return {"changed": False, **members.TrustValues(is_member=False)}
     return step(members.Member(host, task.params["keys"], membership, task.transport == "local"))
 
 

@@ -28,7 +28,7 @@ from ...module_utils._protocol.provisioned_keys import Options
 from ...module_utils._stores.location import KeyLocation
 from .._ansible.controller_task import ControllerTask
 from .._ansible.declared_cas import DeclaredCas
-from .._ansible.host_reply import HostFailed, add_warnings
+from .._ansible.host_reply import HostFailed, KeysFailed, add_warnings
 from .._ansible.managed_host import Placement
 from .._ansible.outcomes import ErrorClasses, Outcome
 from .._certificates import absent_cas, due_dates, new_ca_keys
@@ -42,7 +42,7 @@ from .._owners import declared_owners, former_owners
 from .._provisioning import ca_order, first_pass, pass_results, split_addresses
 from .._provisioning.first_pass import Provisioned, Provisioning
 from .._provisioning.pass_observations import PassObservations
-from .._provisioning.pass_results import PassOutcome
+from .._provisioning.pass_results import PassOutcome, ProvisionedValues
 from .._provisioning.provisioning_connection import ProvisioningConnection
 from .._provisioning.provisioning_pass import PassSettings
 from .._rotation import due_warnings
@@ -59,7 +59,8 @@ def run(task: _Task, declared: Sequence[Declaration] = (), cas: DeclaredCas | No
     the CAs that the inventory declares, which are certified first (ca_order.py).
 
     Raises:
-        HostFailed: A step failed for a key or for all; the result includes everything that was done.
+        KeysFailed: A step failed for some keys.
+        HostFailed: A step failed for all; the result includes everything that was done.
     """
     offline = _list_offline_cas(task)
     if offline:
@@ -75,18 +76,19 @@ def run(task: _Task, declared: Sequence[Declaration] = (), cas: DeclaredCas | No
     if disks.items:
         disk_enrolment.validate(disks)
 
-    result = _run_for_keys(task, connection, declared, cas)
-    if disks.items and "certified" in result:  # otherwise the host, the vault or the inventory has a problem
+    outcome, result = _run_for_keys(task, connection, declared, cas)
+    is_complete = outcome.certified is not None  # otherwise the host, the vault or the inventory has a problem
+    if disks.items and is_complete:
         enrolled = Outcome[disk_keys.Row].attempt(lambda: disk_enrolment.enrol(disks, connection.volumes))  # 4
         result = disk_results.attach(result, enrolled)
     if result.get("failed"):
-        raise HostFailed(result)
+        raise KeysFailed(result) if is_complete else HostFailed(result)
     return result
 
 
 def _run_for_keys(
     task: _Task, connection: ProvisioningConnection, declared: Sequence[Declaration], cas: DeclaredCas | None
-) -> TaskResult:
+) -> tuple[PassOutcome, TaskResult]:
     ahead = due_dates.read_ahead(task.params["ahead"], times.now())
     owned = declared_owners.read(task.host, declared, task.params["key_owner"])
     task = _skip_departed(task, owned)  # 1
@@ -99,24 +101,28 @@ def _run_for_keys(
 
     result = pass_results.build_result(outcome)
     result = add_warnings(result, dict.fromkeys(connection.warnings))
+    values = ProvisionedValues()
+    changes = outcome.archived.has_only_new_certificates if outcome.archived else {}
+    if declared and any(changes.values()):
+        values["_only_new_certificates"] = [key for key, is_only in changes.items() if is_only]
     if cas is not None and task.check_mode:
         unchecked_cas = ca_order.list_unchecked_cas(outcome.certificate_rows, task.params["certify"], cas)
         if unchecked_cas:
-            result["unchecked_cas"] = unchecked_cas
+            values["unchecked_cas"] = unchecked_cas
     if outcome.archived and outcome.archived.recipients:
         for path, recipients in outcome.archived.recipients.items():
             task.show(escape_controls(f"{task.host}: the recipient of {path} is {recipients[0]}"))
     if provisioned.staged:
-        result["staged"] = provisioned.staged
+        values["staged"] = list(provisioned.staged)
     if outcome.certified is None:
-        return result
+        return outcome, {**result, **values}
 
     will_change = result["changed"] or bool(outcome.waiting)
     are_services_current = provisioned.services is not None and provisioned.services.relay["current"]
-    result["services_outdated"] = bool(task.params["serve"]) and (will_change or not are_services_current)
+    values["services_outdated"] = bool(task.params["serve"]) and (will_change or not are_services_current)
     if any(item.has_trust_files for item in declared):
-        result["has_trust_files"] = True
-    result["changed_keys"] = _list_changed_keys(outcome, task.check_mode)
+        values["has_trust_files"] = True
+    values["changed_keys"] = _list_changed_keys(outcome, task.check_mode)
 
     certificates = {**connection.certificates, **outcome.certified.installed}
     warnings = _warn_of_due_certificates(task, connection.certificates, outcome, ahead)  # 3
@@ -124,7 +130,7 @@ def _run_for_keys(
     warnings += _record_observations(task, provisioned, certificates, owned)
     warnings += compare_addresses(task, [*task.params["generate"], *task.params["certify"]])
     warnings += _record_owners(task, owned, outcome)
-    return add_warnings(result, warnings)
+    return outcome, add_warnings({**result, **values}, warnings)
 
 
 def _build_job(task: _Task, connection: ProvisioningConnection, cas: DeclaredCas | None) -> Provisioning:

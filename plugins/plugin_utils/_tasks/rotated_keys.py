@@ -34,7 +34,7 @@ from ...module_utils._protocol.disk_keys import DiskItem
 from ...module_utils._protocol.rotated_keys import Options
 from ...module_utils._stores.location import KeyLocation
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import HostFailed, add_warnings
+from .._ansible.host_reply import HostFailed, KeysFailed, add_warnings
 from .._ansible.managed_host import ManagedHost
 from .._ansible.outcomes import Outcome
 from .._archive import lost_keys
@@ -85,7 +85,8 @@ def run(task: _Task, peers: Peers | None = None, declared: Sequence[Declaration]
     ``declared`` has the items of the option ``keys``, if the caller has read them.
 
     Raises:
-        HostFailed: Some keys have a problem, and the result is complete; or the host or the vault has failed.
+        KeysFailed: Some keys have a problem.
+        HostFailed: The host or the vault has failed.
     """
     peers = peers or Peers()
     if declared is None:
@@ -98,12 +99,13 @@ def run(task: _Task, peers: Peers | None = None, declared: Sequence[Declaration]
 
     state.warnings += rotation_observations.record(state)
     state.warnings += provisioned_keys.compare_addresses(task, state.items.rotated.values())
-    result = rotation_results.build_result(state)
+    values, failure = rotation_results.conclude(state)
     # The playbook compromise updates these files itself, after its revocations.
     if not task.params["compromised"] and any(item.has_trust_files for item in declared):
-        result["has_trust_files"] = True
-    if result.get("failed"):
-        raise HostFailed(result)
+        values["has_trust_files"] = True
+    result = {**rotation_results.build_changes(state), **values}
+    if failure:
+        raise KeysFailed({**result, **failure.build_result()})
     return result
 
 
@@ -119,11 +121,12 @@ def _start(task: _Task, peers: Peers, declared: Sequence[Declaration]) -> Rotati
     compromised = frozenset(check_id(key_id, "compromised") for key_id in params["compromised"])
 
     progress = Progress()
-    if params["previous"]:
+    previous: rotation_progress.Previous | None = params["previous"]
+    if previous:
         services = {key: [*item["reload"], *item["restart"]] for key, item in items.served.items()}
-        progress = rotation_progress.resume(params["previous"], services)
+        progress = rotation_progress.resume(previous, services)
         rotation_progress.start_retry(progress)
-        if params["previous"].get("starts_ca_pass"):
+        if previous.get("starts_ca_pass"):
             ca_passes.start_pass(progress, task.check_mode)
 
     connection = RotationConnection(task.send, _select_disks(task), lambda: items.archive_settings)

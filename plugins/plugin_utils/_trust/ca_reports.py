@@ -17,7 +17,7 @@ from ...module_utils._protocol.common import ErrorRow, TaskResult
 from ...module_utils._remedies import attach, offer
 from .._ansible import host_remedies
 from .._ansible.ca_inventory import InventoryCa
-from .._ansible.outcomes import Failure
+from .._ansible.failures import Failure
 from .._certificates import absent_cas, new_ca_keys
 from .._ledger import known_cas, standing
 from .._ledger.entries import ca_copies

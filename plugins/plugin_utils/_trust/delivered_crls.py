@@ -12,13 +12,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass, field
-from typing import Any
+from typing import Any, TypedDict
 
+from ...module_utils import _remedies
 from ...module_utils._errors import OptionError
 from ...module_utils._formats.names import escape_controls
 from ...module_utils._protocol.common import TaskResult
-from ...module_utils._remedies import attach
 from .._ansible.ca_inventory import CaInventory, InventoryCa
+from .._ansible.failures import Failure, FailureValues
 from .._ansible.managed_host import ManagedHost
 from .._ansible.play_access import PlayAccess
 from .._ledger import certificates_in_use, known_cas, standing
@@ -45,16 +46,23 @@ class Station:
     has_exports: bool
 
 
-def plan(station: Station, host: ManagedHost, is_local: bool) -> TaskResult:
-    """Renew the CRLs of the issuers whose keys are files on the controller, and return what remains.
+class CrlPlan(TypedDict, total=False):
+    """The return values of ``plan``. It has the others only if ``has_delivered``."""
 
-    Returns:
-        Unless nothing was delivered: in ``due``, a description of each due CRL by key identifier; in ``cas``, the
-        declared CAs that may have those keys; and in ``errors``, why an issuer has failed.
-    """
+    has_delivered: bool
+    #: By key identifier, a description of each due CRL.
+    due: dict[str, str]
+    #: The fields of the declared CAs that may have those keys.
+    cas: list[dict[str, Any]]
+    #: Why issuers have failed.
+    failures: list[FailureValues]
+
+
+def plan(station: Station, host: ManagedHost, is_local: bool) -> TaskResult:
+    """Renew the CRLs of the issuers whose keys are files on the controller, and return a ``CrlPlan`` for the rest."""
     vault = host.vault
     if vault is None or isinstance(vault, EmptyVault):
-        return {"changed": False}
+        return {"changed": False, **CrlPlan(has_delivered=False)}
     delivered = certificates_in_use.DeliveredCas(vault, host.check_mode)
     if station.has_people:
         delivered.include_people()
@@ -62,7 +70,7 @@ def plan(station: Station, host: ManagedHost, is_local: bool) -> TaskResult:
         delivered.include_exports()
     uses = delivered.list_uses(host.name)
     if not uses:
-        return {"changed": False}
+        return {"changed": False, **CrlPlan(has_delivered=False)}
 
     upkeep = _renew_on_controller(station, host)
     names = {ca_id: f"a CA above {use.issuer}" for use in uses for ca_id in use.lineage}
@@ -76,13 +84,14 @@ def plan(station: Station, host: ManagedHost, is_local: bool) -> TaskResult:
             cas = CaInventory(station.play.templar, station.play.variables, is_local).list_all(station.scope)
         except OptionError as error:
             upkeep.warnings.append(f"The inventory was not searched for the CAs whose CRLs are due: {error}")
-    return {
-        "changed": bool(upkeep.renewed_crls),
-        "warnings": upkeep.warnings,
-        "due": due,
-        "cas": [asdict(ca) for ca in cas if _may_sign(vault, ca, due)],
-        "errors": [attach({"msg": row["message"], "error_class": row["class"]}) for row in upkeep.errors.values()],
-    }
+    failures = [Failure(row["message"], row["class"], remedies=_remedies.find(row)) for row in upkeep.errors.values()]
+    remaining = CrlPlan(
+        has_delivered=True,
+        due=due,
+        cas=[asdict(ca) for ca in cas if _may_sign(vault, ca, due)],
+        failures=[failure.dump() for failure in failures],
+    )
+    return {"changed": bool(upkeep.renewed_crls), "warnings": upkeep.warnings, **remaining}
 
 
 def list_known_ids(vault: Vault, ca: InventoryCa) -> set[str]:

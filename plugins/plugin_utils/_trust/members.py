@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass
-from typing import Any
+from typing import Any, TypedDict
 
 from ...module_utils._ca import trusted_cas
 from ...module_utils._formats.names import escape_controls
@@ -21,14 +21,35 @@ from ...module_utils._protocol import key_services as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible import ca_inventory
 from .._ansible.ca_inventory import CaInventory, InventoryCa
-from .._ansible.host_reply import HostFailed, add_warnings, explain_malformed_reply
+from .._ansible.failures import Failure
+from .._ansible.host_reply import KeysFailed, add_warnings, explain_malformed_reply
 from .._ansible.managed_host import ManagedHost
-from .._ansible.outcomes import Failure
 from .._ansible.play_access import PlayAccess
 from .._ansible.variable_scope import VariableScope
 from .._certificates import ca_lineages
 from .._ledger import member_crls, standing
 from . import ca_reports, former_entries, trust_lists, trust_requests
+
+
+class PlannedVisit(TypedDict):
+    """A CA to ask for its report."""
+
+    #: The fields of an ``InventoryCa``.
+    ca: dict[str, Any]
+    #: The members with the same text share the report.
+    topic: str
+    renews: bool
+
+
+class TrustValues(TypedDict, total=False):
+    """The return values of ``Member.plan`` and, from ``results`` on, of ``Member.update``."""
+
+    is_member: bool
+    visits: list[PlannedVisit]
+    results: list[protocol.TrustRow]
+    changed_keys: list[str]
+    #: The keys whose services must be notified.
+    served: list[str]
 
 
 @dataclass(frozen=True)
@@ -77,16 +98,16 @@ class Member:
         visits = []
         warnings = []
         for ca in self._cas:
-            visits.append({"ca": asdict(ca), "topic": self._name_topic(ca), "renews": self._needs_crls})
+            visits.append(PlannedVisit(ca=asdict(ca), topic=self._name_topic(ca), renews=self._needs_crls))
             if self._is_in_later_batch(ca):
                 warnings.append(
                     f"{ca.item_host} has a CA, and comes after some of its members, which get its changes only in the "
                     "next run. List it first in keyops_hosts"
                 )
-        return {"changed": False, "results": [], "visits": visits, "warnings": warnings}
+        return {"changed": False, "warnings": warnings, **TrustValues(is_member=True, visits=visits)}
 
     def update(self, reported: Mapping[str, Mapping[str, Any]]) -> TaskResult:
-        """Have the host write its files, or raise HostFailed with a complete result. ``reported`` is by CA name."""
+        """Have the host write its files, or raise KeysFailed. ``reported`` is by CA name."""
         reports = {ca.name: ca_reports.load(reported[ca.name]) for ca in self._cas}
         for ca in self._cas:
             is_provisioned = self._caller == "provision" and ca.item_host in self._variables["ansible_play_hosts_all"]
@@ -108,13 +129,14 @@ class Member:
         warnings = _warn_of_banned_roots(request)
         warnings += self._record_crls(reply.results)
         result = add_warnings(dict(reply.raw), warnings)
-        result["changed_keys"] = [row["key"] for row in reply.results if row["written"]]
+        changed_keys = [row["key"] for row in reply.results if row["written"]]
         # A rotation has already notified the services of the keys that were pending before.
         pending = [row["key"] for row in reply.results if row["pending"]]
-        result["served"] = result["changed_keys"] if self._caller == "rotate" else pending
+        served = changed_keys if self._caller == "rotate" else pending
+        result.update(TrustValues(changed_keys=changed_keys, served=served))
         errors = {row["key"]: row["error"] for row in reply.results if row["error"]}
         if errors:
-            raise HostFailed({**result, **Failure.of_keys(errors).build_result()})
+            raise KeysFailed({**result, **Failure.of_keys(errors).build_result()})
         return result
 
     def _record_crls(self, rows: Sequence[protocol.TrustRow]) -> list[str]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import repeated_failures
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import failures
 
 CHECKOUT = Path(__file__).parents[3]
 #: The number of ``fail`` tasks in each file. They state a verdict, or explain the failure of one of Ansible's modules.
@@ -35,12 +35,12 @@ def test_only_the_listed_failures_have_no_class() -> None:
 
 def test_several_failures_keep_their_messages_and_remedies_and_the_first_class() -> None:
     remedies = [{"text": "run again", "action": "repeat"}]
-    failures = [
+    results = [
         {"error_class": "", "stdout": "not repeated"},
         {"msg": "lost", "error_class": "KeyLost"},
         {"msg": "run again.", "error_class": "HostError", "remedies": remedies},
     ]
-    assert repeated_failures.join(failures) == {
+    assert failures.repeat(results) == {
         "failed": True,
         "changed": False,
         "msg": "See the error above. lost. run again.",

@@ -18,8 +18,9 @@ from plays.counted_fleet import CountedFleet
 from plays.local_play import CHECKOUT
 from simulation.player.runs import Run
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.job_result import Failure, JobResult
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._report.job_result import JobResult
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 UNREACHABLE = {"ansible_connection": "ssh", "ansible_ssh_executable": "./no-route"}
@@ -105,8 +106,8 @@ def test_a_missing_signing_key_does_not_get_the_remedy_of_a_lost_key(fleet: Coun
 
 def test_a_result_is_bounded_and_has_no_template() -> None:
     text = "#jinja2:x {{{ 1 }}} {% if %} {# c #}\n" * 1000
-    failure = Failure(text, f"pkcs11:object=a?pin-value=314159&{text}", text, text)
-    result = JobResult("rotate", "failed", failures=[failure] * 1000, request_id=text).export(None)
+    failure = Failure(text, text, f"pkcs11:object=a?pin-value=314159&{text}")
+    result = JobResult("rotate", "failed", failures=[(text, failure)] * 1000, request_id=text).export(None)
     encoded = json.dumps(result)
     assert result["counts"] == {"failures": 1000} and len(encoded) < 65_000
     assert jinja2.Template(encoded).render() == encoded

@@ -48,8 +48,11 @@ def test_a_new_person_gets_one_file_and_only_its_decryption_key_is_archived(staf
     staff_site.staff.is_spreadsheet = True
     person = staff_site.staff.hire()
 
-    _succeed(staff_site)
+    result = _succeed(staff_site).artifacts["keyops_result"]
 
+    assert (result["playbook"], result["outcome"]) == ("people", "done")
+    counted = {name for name, count in result["counts"].items() if count == 1}
+    assert counted == {"hosts", "listed", "with_keys", "changed", "files", "pages"}
     (parcel,) = staff_site.list_parcels(person)
     decrypting, signing = staff_site.list_keys(parcel)
     assert signing.signs
@@ -58,6 +61,20 @@ def test_a_new_person_gets_one_file_and_only_its_decryption_key_is_archived(staf
     assert not staff_site.list_names("certificates")
     (row,) = json.loads((staff_site.staff.directory / "waiting.json").read_text())
     assert (row["email"], row["files"]) == (person.addresses[0], list(map(str, staff_site.staff.list_waiting("files"))))
+
+
+@pytest.mark.system
+def test_the_result_tells_what_a_run_waits_for_and_who_has_failed(staff_site):
+    person = staff_site.supply()
+    result = _succeed(staff_site, **staff_site.order(person, "lost_device")).artifacts["keyops_result"]
+    assert (result["outcome"], result["counts"]["histories"]) == ("waiting", 1)
+    assert result["request_id"]
+
+    twin = staff_site.staff.hire()
+    twin.addresses = person.addresses
+    result = staff_site.run().artifacts["keyops_result"]
+    assert result["outcome"] == "failed"
+    assert any(twin.id in row["key"] and row["error_class"] == "OptionError" for row in result["failed_keys"])
 
 
 @pytest.mark.system

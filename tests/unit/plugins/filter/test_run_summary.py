@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 
 from ansible_collections.keyops.lifecycle.plugins.filter.run_summary import run_summary
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines import provision
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive.archive_results import Archived
 
 
 def test_a_lost_key_comes_first_and_the_rest_is_counted() -> None:
@@ -43,7 +43,7 @@ def test_a_rotated_key_is_shown_with_the_service_that_lacks_it() -> None:
 
 
 def test_a_failed_rotation_tells_whether_the_new_key_is_installed() -> None:
-    error = {"class": "ServiceError"}
+    error = {"class": "ServiceError", "message": "nginx has stopped"}
     rotation = {
         "removed": [],
         "results": [{"key": key, "key_id": "old", "state": "due"} for key in ("/kept", "/restored")],
@@ -137,19 +137,15 @@ def test_a_failed_key_without_a_row_is_named() -> None:
 
 @pytest.mark.parametrize(
     ("earlier_changes", "text"),
-    [
-        ([], "certified"),
-        ([{"archived": False}], "archived, certified"),
-        ([{"archived": True, "outdated": ["recovery_groups"]}], "archived, certified"),
-    ],
+    [({}, "certified"), ({"/a": True}, "certified"), ({"/a": False}, "archived, certified")],
 )
-def test_a_new_certificate_in_the_record_does_not_count_as_archiving(earlier_changes: list[dict], text: str) -> None:
-    changes = [*earlier_changes, {"archived": True, "outdated": ["certificates"]}]
-    diffs = [{"before_header": "/a (archive)", "before": before} for before in changes]
+def test_a_new_certificate_in_the_record_does_not_count_as_archiving(earlier_changes: dict, text: str) -> None:
+    earlier = Archived(has_only_new_certificates=earlier_changes)
+    changes = earlier.merge(Archived(has_only_new_certificates={"/a": True})).has_only_new_certificates
     provisioned = {
         "archived": {"results": [{"key": "/a", "changed": True}]},
         "certified": {"results": [{"key": "/a", "changed": True, "problem": "missing"}]},
-        "only_new_certificates": provision.list_only_new_certificates(diffs),
+        "_only_new_certificates": [key for key in changes if changes[key]],
     }
     assert run_summary(["h"], {"h": {"__keyops_provisioned": provisioned}}, ["provision"]) == [f"h /a: {text}"]
 

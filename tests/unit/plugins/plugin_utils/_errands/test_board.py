@@ -112,8 +112,8 @@ def test_a_missing_answer_names_the_host_that_was_to_ask():
 
     [answer] = second.collect_answers()
 
-    assert answer.problem["error_class"] == "HostError"
-    assert answer.problem["msg"].startswith("web1 was to submit")
+    assert answer.failure.error_class == "HostError"
+    assert answer.failure.message.startswith("web1 was to submit")
 
 
 def test_the_loop_ends_unless_the_step_has_posted_again():
@@ -146,7 +146,7 @@ def test_a_task_with_no_log_leaves_no_message_on_the_board(tmp_path, result, is_
 
     running.record_failure(board, 0, {"msg": "the password is 4711", **result}, is_hidden)
 
-    assert "a task of the issuer failed" in board.collect_answers()[0].problem["msg"]
+    assert "a task of the issuer failed" in board.collect_answers()[0].failure.message
     assert any("the password" in path.read_text() for path in tmp_path.iterdir()) is is_shown
 
 

@@ -14,7 +14,8 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import (
     VaultUnavailable,
     WrongPin,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Failure, Outcome
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.outcomes import Outcome
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._operations import isolation
 
 

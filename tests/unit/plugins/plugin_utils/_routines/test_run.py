@@ -7,6 +7,7 @@
 import pytest
 from ansible import constants
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.module_calls import Call
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.play_access import PlayAccess
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, order, running
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Board, Pause
@@ -19,13 +20,13 @@ class Example(Routine):
     found = None
 
     def proceed(self):
-        self.run.call(self.inputs["first"], {})
+        self.run.call(Call(self.inputs["first"]), {})
         self.run.warn("before the wait")
         self.run.stage = order.below_cas(1)
         ticket = self.run.send(kinds.FindCaCertificate(host="ca1", label="", batch=self.run.scope, path="/ca.pem"))
         self.run.wait()
         self.found = ticket.answer.reply
-        self.run.call("csr", {})
+        self.run.call(Call("csr"), {})
 
     def build_result(self):
         return {"found": self.found}

@@ -1,0 +1,144 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A failure as a value, for operations, routines, errands, the summary and ``keyops_result``.
+
+A host keeps its failures while it serves its other keys, and fails once, when a role ends.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, TypedDict
+
+from ...module_utils import _errors, _remedies
+from ...module_utils._protocol.common import ErrorRow, TaskResult
+from . import quoted_variables
+from .host_reply import HostFailed
+
+_NO_MESSAGE = "See the error above."
+
+
+class FailureValues(TypedDict, total=False):
+    """The return values with which any task reports a failure."""
+
+    failed: bool
+    unreachable: bool
+    #: The task has not failed, but a later one fails the host with these values.
+    fails_later: bool
+    msg: str
+    error_class: str
+    remedies: list[_remedies.Remedy]
+
+
+@dataclass(frozen=True)
+class Failure:
+    """Why something has failed.
+
+    Attributes:
+        error_class: Empty if the failure is not from this collection, or its module was killed.
+        key: The key, disk or person concerned; empty for several, or for a whole host.
+        remedies: Those that the message offers. Only the process that has worded them knows them otherwise.
+    """
+
+    message: str = ""
+    error_class: str = ""
+    key: str = ""
+    remedies: Sequence[_remedies.Remedy] = field(default=(), compare=False)
+
+    @classmethod
+    def of_error(cls, error: _errors.KeyopsError) -> Failure:
+        """Return the failure for an error on the controller or on the host."""
+        error_class = type(error).__name__
+        if isinstance(error, HostFailed):
+            error_class = error.result.get("error_class") or ""
+        return cls(str(error), error_class, remedies=_remedies.find([str(error)]))
+
+    @classmethod
+    def of_row(cls, error: ErrorRow, key: str = "") -> Failure:
+        """Return the failure in a row of a result."""
+        return cls(error["message"], error["class"], key)
+
+    @classmethod
+    def of_keys(cls, errors: Mapping[str, ErrorRow]) -> Failure:
+        """Return the failure that names each of these keys; keys with the same message share it."""
+        keys_by_message: dict[str, list[str]] = {}
+        for key, error in errors.items():
+            keys_by_message.setdefault(error["message"], []).append(key)
+
+        messages = []
+        for message, keys in keys_by_message.items():
+            unnamed = [key for key in keys if key not in message]
+            messages.append(f"{', '.join(unnamed)}: {message}" if unnamed else message)
+        first_error = next(iter(errors.values()))
+        return cls(". ".join(messages), first_error["class"])
+
+    @classmethod
+    def read(cls, result: Mapping[str, Any]) -> Failure:
+        """Return the failure that a result describes, without any variable that Ansible has quoted in it."""
+        message = quoted_variables.hide(str(result.get("msg") or ""))
+        return cls(message, str(result.get("error_class") or ""), remedies=list(result.get("remedies") or ()))
+
+    @classmethod
+    def find(cls, result: Mapping[str, Any]) -> Failure | None:
+        """Return the failure of a result, or None if it has not failed."""
+        return cls.read(result) if result.get("failed") else None
+
+    @classmethod
+    def join(cls, failures: Sequence[Failure]) -> Failure | None:
+        """Return one failure with all distinct messages, all remedies and the first class; None if there is none."""
+        if not failures:
+            return None
+        *earlier, last = dict.fromkeys(failure.message or _NO_MESSAGE for failure in failures)
+        sentences = [message.removesuffix(".") for message in earlier]
+        error_class = next((failure.error_class for failure in failures if failure.error_class), "")
+        remedies: list[_remedies.Remedy] = []
+        for failure in failures:
+            remedies += failure.remedies
+        return cls(". ".join([*sentences, last]), error_class, remedies=remedies)
+
+    def add_context(self, context: str, default_class: type[_errors.KeyopsError] | None = None) -> Failure:
+        """Return a copy whose message begins with ``context``."""
+        error_class = self.error_class
+        if default_class and not error_class:
+            error_class = default_class.__name__
+        return replace(self, message=f"{context}: {self.message}", error_class=error_class)
+
+    def is_any_of(self, *classes: type[_errors.KeyopsError]) -> bool:
+        """Return whether it has one of these error classes, or a subclass."""
+        error_class = getattr(_errors, self.error_class, None)
+        return isinstance(error_class, type) and issubclass(error_class, classes)
+
+    def build_row(self) -> ErrorRow:
+        """Return it as the error of one key."""
+        return {"class": self.error_class or _errors.HostError.__name__, "message": self.message}
+
+    def build_result(self) -> TaskResult:
+        """Return the members that make a module's result a failure. Its action adds the remedies."""
+        result: TaskResult = {"failed": True, "msg": self.message}
+        if self.error_class:
+            result["error_class"] = self.error_class
+        return result
+
+    def dump(self) -> FailureValues:
+        """Return the JSON values from which a later task can ``read`` it. They do not have the key."""
+        values = FailureValues(msg=self.message)
+        if self.error_class:
+            values["error_class"] = self.error_class
+        if self.remedies:
+            values["remedies"] = list(self.remedies)
+        return values
+
+
+def defer(failures: Sequence[Failure | None]) -> FailureValues:
+    """Return the members with which a routine's result reports these failures. A later task fails the host."""
+    joined = Failure.join([failure for failure in failures if failure])
+    return {**joined.dump(), "fails_later": True} if joined else {}
+
+
+def repeat(results: Sequence[Mapping[str, Any]]) -> TaskResult:
+    """Return a failed result for rescued or deferred ones. Unlike ``fail``, it keeps their class and remedies."""
+    joined = Failure.join([Failure.read(result) for result in results]) or Failure(_NO_MESSAGE)
+    return {"failed": True, "changed": False, **joined.dump()}
