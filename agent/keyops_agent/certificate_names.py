@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import x
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats.record import Record
 from ansible_collections.keyops.lifecycle.plugins.module_utils._recovery import archived_certificates
 from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import alternative_names
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability.explanations import format_key_count
 from keyops_agent.listings import Line, Listing
 
 

@@ -49,7 +49,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._membership import handovers
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.explanations import format_key_count
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability.explanations import format_key_count
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import decision_approval
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.contract import Vault
 from keyops_agent.certificate_names import CertificateNames

@@ -23,7 +23,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing import (
     post_quantum_layer_open,
 )
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import location_notes, signing_register
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status import assessment, survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability import assessment, survey
 
 pytestmark = pytest.mark.system
 

@@ -20,7 +20,7 @@ from ...module_utils._keys import pem
 from ...module_utils._keys.identity import key_id_of_certificate
 from .._ledger import agent_standing
 from .._membership.roster import Agent, read_not_after
-from .._status.assessment import UNPROVEN, Route
+from .._recoverability.assessment import UNPROVEN, Route
 from . import finding_kinds
 from .fleet_facts import AuditTime, Finding, ObservedVault
 

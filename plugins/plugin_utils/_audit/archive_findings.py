@@ -16,8 +16,8 @@ from ...module_utils._formats.record import Record
 from .._membership.roster import read_not_after
 from .._policy import policy_evaluation
 from .._policy.policy_rules import Policy
-from .._status import explanations
-from .._status.assessment import APPROVED_FOR_DESTRUCTION, CURRENT, NO_QUORUM, UNUSABLE
+from .._recoverability import explanations
+from .._recoverability.assessment import APPROVED_FOR_DESTRUCTION, CURRENT, NO_QUORUM, UNUSABLE
 from . import finding_kinds
 from .fleet_facts import AuditTime, Finding, ObservedVault
 

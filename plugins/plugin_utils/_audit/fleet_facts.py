@@ -19,8 +19,8 @@ from .._ledger.certificate_standing import RevocationCause
 from .._ledger.differences import Difference
 from .._ledger.replaced_keys import ReplacedKeys
 from .._ledger.unfinished_incidents import OpenStep
+from .._recoverability.survey import Survey
 from .._status.deliveries import Deliveries
-from .._status.survey import Survey
 from .finding_kinds import Kind
 
 

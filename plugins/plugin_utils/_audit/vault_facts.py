@@ -32,10 +32,10 @@ from .._ledger import (
 from .._ledger.replaced_keys import ReplacedKeys
 from .._log import event_log
 from .._log.event_check import LogReport
+from .._recoverability.assessment import ArchivedKey, Recoverability
+from .._recoverability.survey import Survey, read_survey
 from .._retention import layer_coverage
 from .._status import activity
-from .._status.assessment import ArchivedKey, Recoverability
-from .._status.survey import Survey, read_survey
 from .._vault import paging
 from .._vault.contract import Vault
 from . import finding_kinds, past_recoveries, unproven_groups

@@ -16,8 +16,8 @@ from ...module_utils._protocol._people_keys import WORK_DIRECTORY
 from .._archive import age_identities
 from .._host_survey.survey import IdentifiedKey, NotSearched
 from .._ledger.commands import format_owner_option
-from .._status.assessment import Recoverability
-from .._status.survey import Survey
+from .._recoverability.assessment import Recoverability
+from .._recoverability.survey import Survey
 from . import stolen_disk_keys
 from .revocations import RevocationStatus
 from .stolen_copies import FleetCopies

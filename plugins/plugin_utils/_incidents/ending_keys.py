@@ -22,7 +22,7 @@ from .._ansible.hsm_keys import SharedKey
 from .._ledger import ca_notes, holders, holdings, key_movements, standing
 from .._ledger.entries.key_notes import KnownCertificate
 from .._ledger.key_evidence import KeyEvidence
-from .._status.survey import Survey
+from .._recoverability.survey import Survey
 from .._vault.contract import Vault
 
 #: The reason why a key that someone else has does not end with its host.

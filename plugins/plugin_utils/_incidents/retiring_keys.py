@@ -30,9 +30,9 @@ from .._host_survey.survey import (
 )
 from .._items.declarations import Declaration
 from .._ledger import slot_notes, standing
+from .._recoverability import explanations
+from .._recoverability.survey import Survey
 from .._removal import removal_check
-from .._status import explanations
-from .._status.survey import Survey
 from .._vault.contract import Vault
 from . import host_keys
 

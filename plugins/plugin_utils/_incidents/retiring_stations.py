@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 from .._ledger import people
 from .._ledger.person import Delivery
-from .._status.survey import Survey
+from .._recoverability.survey import Survey
 from .._vault.contract import Vault
 from . import ending_keys
 

@@ -18,7 +18,7 @@ from .._ledger import certificate_standing, unexpired_certificates
 from .._ledger.entries import key_notes, reported_revocations
 from .._ledger.entries.key_notes import KnownCertificate
 from .._ledger.unexpired_certificates import Certificate
-from .._status.survey import Survey
+from .._recoverability.survey import Survey
 from .._vault.contract import Vault
 
 _DECLARE_FORMER = (

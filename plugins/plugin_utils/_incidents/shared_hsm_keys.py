@@ -19,7 +19,7 @@ from .._ansible.hsm_keys import ReadSharedKeys, SharedKey
 from .._host_survey.survey import HostSurvey
 from .._ledger import holders, holdings, proven_keys, standing
 from .._ledger.key_evidence import KeyEvidence
-from .._status.survey import Survey
+from .._recoverability.survey import Survey
 from .._vault.contract import Vault
 
 

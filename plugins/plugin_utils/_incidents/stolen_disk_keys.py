@@ -23,7 +23,7 @@ from .._disks.banned_slots import BannedSlots
 from .._host_survey.survey import HostSurvey
 from .._ledger import slot_notes, standing
 from .._ledger.slot_notes import FORMER, VALID, SlotNote
-from .._status.survey import Survey
+from .._recoverability.survey import Survey
 from .._vault.contract import Vault
 
 

@@ -20,7 +20,7 @@ from ...module_utils._remedies import offer
 from ...module_utils._stores.location import KeyLocation
 from .._items.declarations import Declaration
 from .._ledger import holdings, proven_keys
-from .._status.survey import Survey
+from .._recoverability.survey import Survey
 from .._vault.contract import Vault
 from . import host_keys
 

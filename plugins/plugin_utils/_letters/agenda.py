@@ -40,12 +40,13 @@ from .._log import known_heads, policy_notes
 from .._membership import group_policy
 from .._membership.recorded_members import find_kem_groups
 from .._membership.roster import Agent
+from .._recoverability import explanations
+from .._recoverability.assessment import DAMAGED, NO_QUORUM
+from .._recoverability.explanations import format_key_count
+from .._recoverability.survey import Survey, find_obsolete, read_survey
 from .._retention import revision_retirement
 from .._retention.revision_retirement import RevisionRetirement
-from .._status import activity, explanations
-from .._status.assessment import DAMAGED, NO_QUORUM
-from .._status.explanations import format_key_count
-from .._status.survey import Survey, find_obsolete, read_survey
+from .._status import activity
 from .._vault.contract import Vault
 from . import blocking_keys, change_plan, former_quorums, retirement, revision_retiring
 from .change_plan import DesiredGroup

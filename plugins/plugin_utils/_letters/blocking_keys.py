@@ -14,9 +14,9 @@ from collections.abc import Collection, Sequence, Set
 from ...module_utils._remedies import offer
 from .._ledger import slot_notes
 from .._ledger.records import ValidRevisions
-from .._status.assessment import FROZEN, is_beyond_recovery
-from .._status.explanations import format_key_count
-from .._status.survey import Survey
+from .._recoverability.assessment import FROZEN, is_beyond_recovery
+from .._recoverability.explanations import format_key_count
+from .._recoverability.survey import Survey
 from .change_plan import OutdatedGroup
 
 _MAX_NAMED_KEYS = 5

@@ -30,7 +30,7 @@ from ...module_utils._statements.quorum import would_reach_quorum
 from .._ledger.records import ValidRevisions
 from .._membership import handovers
 from .._membership.roster import Roster
-from .._status.explanations import advise_declaring, format_key_count
+from .._recoverability.explanations import advise_declaring, format_key_count
 from .._vault.suggestion import suggest
 
 _get_signer_id = functools.lru_cache(maxsize=1024)(key_id_of_certificate)

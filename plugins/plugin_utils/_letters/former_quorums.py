@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from .._ledger import records
-from .._status.assessment import APPROVED_FOR_DESTRUCTION
-from .._status.explanations import format_key_count
-from .._status.survey import Survey
+from .._recoverability.assessment import APPROVED_FOR_DESTRUCTION
+from .._recoverability.explanations import format_key_count
+from .._recoverability.survey import Survey
 
 
 def describe_written_off(survey: Survey, key_ids: Iterable[str]) -> list[str]:

@@ -19,9 +19,9 @@ from ...module_utils._statements.letter_statement import Letter
 from .._ledger import decisions, retired_revisions, retirement_waits
 from .._log.task_log import TaskLog
 from .._membership.roster import Roster
+from .._recoverability.explanations import format_key_count
 from .._retention import revision_retirement
 from .._retention.revision_retirement import REASON, RevisionRetirement
-from .._status.explanations import format_key_count
 from .._vault.contract import Vault
 from . import retirement
 

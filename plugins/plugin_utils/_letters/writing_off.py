@@ -14,9 +14,10 @@ from ...module_utils._statements.codec import check_reason
 from .._ledger import write_offs
 from .._log import known_heads
 from .._log.task_log import TaskLog
-from .._status import assessment, explanations, key_lookup
-from .._status.assessment import Recoverability
-from .._status.survey import Survey
+from .._recoverability import assessment, explanations
+from .._recoverability.assessment import Recoverability
+from .._recoverability.survey import Survey
+from .._status import key_lookup
 from .._vault.contract import Vault
 
 

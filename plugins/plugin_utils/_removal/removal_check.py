@@ -42,8 +42,8 @@ from .._ledger import decisions, destroyed_archives, freeze_standing
 from .._ledger.entries import absences
 from .._log import event_log, known_heads
 from .._membership.roster import Roster, read_roster
-from .._status import assessment, explanations
-from .._status.assessment import ArchivedKey
+from .._recoverability import assessment, explanations
+from .._recoverability.assessment import ArchivedKey
 from .._vault.contract import Vault
 from .._vault.open import EmptyVault
 

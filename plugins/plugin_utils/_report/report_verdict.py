@@ -15,7 +15,7 @@ from typing import Literal
 
 from ...module_utils._protocol.fleet_audit import Outcome
 from .._audit.finding_kinds import SEVERITIES
-from .._status.explanations import format_key_count
+from .._recoverability.explanations import format_key_count
 
 
 @dataclass(frozen=True)

@@ -28,10 +28,10 @@ from .._approvals import stored_requests, vault_contents
 from .._ledger import alarms, current_revisions, decisions, exported_certificates, kinds, lost_bans
 from .._log import event_index, policy_notes
 from .._membership.roster import Roster
+from .._recoverability.assessment import Recoverability
+from .._recoverability.survey import Survey
 from .._vault import paging
 from .._vault.contract import Vault
-from .assessment import Recoverability
-from .survey import Survey
 
 #: The actions of the events that ``read_activity`` needs.
 ACTIONS = ("recover", "recover_data", "protect", "retire", "lift_hold", "deposit")

@@ -20,8 +20,8 @@ from .._ledger import standing, unfinished_incidents
 from .._ledger.commands import format_command, is_plain
 from .._ledger.key_evidence import KeyEvidence
 from .._ledger.unfinished_incidents import OpenStep, Task
+from .._recoverability.survey import Survey
 from .._vault.contract import Vault
-from .survey import Survey
 
 _MAX_NAMED_STEPS = 3
 _BY_HAND = "If no issuer of the inventory can, have the CA revoke it, and add -e keyops_revoked_by_hand=SERIAL"

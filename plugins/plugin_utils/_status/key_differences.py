@@ -15,9 +15,9 @@ from .._archive import difference_texts
 from .._ledger import differences, holdings, standing
 from .._ledger.differences import Difference, Presence
 from .._ledger.entries import observed_keys
+from .._recoverability.survey import Survey
 from .._vault.contract import Vault
 from . import key_sightings
-from .survey import Survey
 
 
 def find(vault: Vault, survey: Survey, events: Sequence[Event], hosts: Collection[str]) -> list[Difference]:

@@ -22,13 +22,13 @@ from .._certificates import email_addresses
 from .._ledger import owner_names, slot_notes
 from .._ledger.owner_names import Owner
 from .._membership.roster import Roster, read_not_after
+from .._recoverability.assessment import ArchivedKey, Recoverability
+from .._recoverability.survey import Survey
 from .._vault import paging
 from .._vault.contract import Vault
 from .._vault.suggestion import suggest
 from . import volume_states
-from .assessment import ArchivedKey, Recoverability
 from .status_data import list_causes
-from .survey import Survey
 
 try:
     from cryptography import x509

@@ -17,8 +17,9 @@ from ...module_utils._protocol.archive_status import CertificateSummary, NextSte
 from ...module_utils._remedies import offer
 from .._ledger.commands import format_command
 from .._ledger.held_request import UNWANTED
-from . import certificate_states, explanations, volume_states
-from .survey import Survey
+from .._recoverability import explanations
+from .._recoverability.survey import Survey
+from . import certificate_states, volume_states
 
 #: How long before an agent's certificate expires its renewal is due.
 _RENEWAL_PERIOD = datetime.timedelta(days=30)

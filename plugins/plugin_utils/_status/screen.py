@@ -35,8 +35,8 @@ from ...module_utils._protocol.archive_status import (
 )
 from .._approvals import mailbox
 from .._ledger.held_request import UNWANTED
+from .._recoverability.explanations import explain_deposit, format_key_count
 from . import certificate_states, unlisted_hosts, volume_states
-from .explanations import explain_deposit, format_key_count
 
 #: A label and its lines.
 Section = tuple[str, list[str]]

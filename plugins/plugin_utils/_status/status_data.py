@@ -28,6 +28,9 @@ from .._ledger.differences import Difference
 from .._ledger.unfinished_incidents import OpenStep, Task
 from .._log import event_log, known_heads
 from .._membership.roster import Agent, Roster
+from .._recoverability import explanations
+from .._recoverability.assessment import ABSENT, CURRENT, OUTDATED, UNUSABLE, Recoverability
+from .._recoverability.survey import Survey, find_obsolete
 from .._retention import revision_retirement
 from .._retention.revision_retirement import RevisionRetirement
 from .._vault.contract import Vault
@@ -35,7 +38,6 @@ from . import (
     certificate_states,
     deliveries,
     delivery_steps,
-    explanations,
     incident_steps,
     key_differences,
     next_steps,
@@ -43,9 +45,7 @@ from . import (
     volume_states,
 )
 from .activity import Activity, read_activity
-from .assessment import ABSENT, CURRENT, OUTDATED, UNUSABLE, Recoverability
 from .deliveries import Deliveries
-from .survey import Survey, find_obsolete
 
 FORMAT = "keyops-status/1"
 #: The maximum number of keys that are named for each cause.

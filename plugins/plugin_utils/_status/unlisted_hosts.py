@@ -21,8 +21,8 @@ from ...module_utils._protocol.archive_status import UnlistedHostRow
 from ...module_utils._usage import certificate_reading
 from .._ansible import named_hosts
 from .._ledger import holdings
+from .._recoverability.survey import Survey
 from .._vault.contract import Vault
-from .survey import Survey
 
 ADVICE = (
     "They may be in service in another job slice or inventory, or under a new name. Only for hosts that no longer "

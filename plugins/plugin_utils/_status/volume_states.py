@@ -18,8 +18,8 @@ from ...module_utils._remedies import offer
 from .._ledger import released_disk_keys, slot_notes, standing
 from .._ledger.released_disk_keys import Release
 from .._ledger.slot_notes import SlotNote
+from .._recoverability.survey import Survey
 from .._vault.contract import Vault
-from .survey import Survey
 
 PROTECTED = "protected"
 RELEASED = "released"

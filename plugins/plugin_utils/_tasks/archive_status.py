@@ -18,6 +18,9 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
 from .._archive import short_ids
 from .._log import event_index, event_log, known_heads
+from .._recoverability.assessment import Recoverability
+from .._recoverability.collector import pause_garbage_collector
+from .._recoverability.survey import Survey, read_survey
 from .._status import (
     activity,
     certificate_states,
@@ -28,9 +31,6 @@ from .._status import (
     status_data,
     volume_states,
 )
-from .._status.assessment import Recoverability
-from .._status.collector import pause_garbage_collector
-from .._status.survey import Survey, read_survey
 
 _STATUS_FILE_PREFIX = f'{{"format": "{status_data.FORMAT}"'.encode()
 

@@ -14,8 +14,8 @@ from ...module_utils._protocol.common import TaskResult
 from ...module_utils._statements.deposit_statement import DepositReceipt
 from .._ansible.controller_task import ControllerTask
 from .._escrow import deposits
-from .._status.assessment import CURRENT, assess
-from .._status.survey import Survey, read_survey
+from .._recoverability.assessment import CURRENT, assess
+from .._recoverability.survey import Survey, read_survey
 from .._vault import numbered
 from .deposit_verification import parse_signer_certificate
 

@@ -36,9 +36,9 @@ from .._ansible.controller_task import ControllerTask
 from .._escrow import deposits
 from .._ledger import current_revisions, records, retired_revisions, signing_register, slot_notes, stored_shares
 from .._log import event_log, known_heads
-from .._status.assessment import APPROVED_FOR_DESTRUCTION, DESTROYED, ArchivedKey
-from .._status.explanations import format_key_name
-from .._status.survey import Survey, read_survey
+from .._recoverability.assessment import APPROVED_FOR_DESTRUCTION, DESTROYED, ArchivedKey
+from .._recoverability.explanations import format_key_name
+from .._recoverability.survey import Survey, read_survey
 from .._vault import numbered
 from .._vault.contract import Vault
 from .._vault.open import open_vault

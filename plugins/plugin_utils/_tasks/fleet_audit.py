@@ -54,10 +54,10 @@ from .._ledger import alarms, holdings, location_notes
 from .._ledger.entries import freezes
 from .._log import event_log, known_heads
 from .._policy import policy_loading
+from .._recoverability.collector import pause_garbage_collector
+from .._recoverability.survey import read_survey
 from .._report import audit_files
 from .._status import status_data, unlisted_hosts
-from .._status.collector import pause_garbage_collector
-from .._status.survey import read_survey
 
 #: The most findings in the module's result if all are stored in a file. Ansible takes minutes to pass on many.
 _MAX_RETURNED_FINDINGS = 100

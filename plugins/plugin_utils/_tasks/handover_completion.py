@@ -36,8 +36,8 @@ from .._membership.group_change import Resharing
 from .._membership.group_policy import FindPolicy
 from .._membership.new_revisions import MembershipChange
 from .._membership.recorded_members import RecordedMembers
-from .._status import assessment, explanations
-from .._status.survey import Survey, read_survey
+from .._recoverability import assessment, explanations
+from .._recoverability.survey import Survey, read_survey
 from .._vault.contract import Vault
 from .._vault.suggestion import suggest
 

@@ -54,8 +54,8 @@ from .._ledger.entries import host_states, key_notes
 from .._ledger.key_evidence import KeyEvidence
 from .._ledger.unexpired_certificates import Certificate
 from .._log import event_log, known_heads
+from .._recoverability.survey import Survey, read_survey
 from .._removal import token_removal
-from .._status.survey import Survey, read_survey
 from .._vault.contract import Vault
 from .._vault.predicted import PredictedVault
 

@@ -63,8 +63,8 @@ from .._ledger.entries.key_notes import KnownCertificate
 from .._ledger.key_evidence import KeyEvidence
 from .._log import event_log, known_heads
 from .._owners.declared_owners import OwnedItem
-from .._status import assessment, explanations
-from .._status.survey import Survey, read_survey
+from .._recoverability import assessment, explanations
+from .._recoverability.survey import Survey, read_survey
 from .._vault.predicted import PredictedVault
 
 

@@ -49,8 +49,8 @@ from .._letters.retirement import ShareRetirement
 from .._log import event_log, known_heads
 from .._membership import absence_recording, handover_states
 from .._membership.group_policy import FindPolicy
+from .._recoverability.explanations import format_key_count
 from .._retention.revision_retirement import RevisionRetirement
-from .._status.explanations import format_key_count
 from .._vault.contract import Vault
 from .._vault.predicted import PredictedVault
 from .._vault.suggestion import suggest_stored

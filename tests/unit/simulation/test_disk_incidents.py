@@ -18,7 +18,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import (
     released_disk_keys,
     slot_notes,
 )
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability.survey import read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import escrow_deposit
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault

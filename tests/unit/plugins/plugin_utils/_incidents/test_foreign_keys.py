@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import Ho
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import foreign_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import standing, unfinished_incidents
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability.survey import read_survey
 
 
 @pytest.fixture

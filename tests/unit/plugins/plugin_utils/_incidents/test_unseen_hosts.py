@@ -13,7 +13,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._incidents import
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import declarations
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items.declarations import Declaration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import host_states
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._status.survey import read_survey
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._recoverability.survey import read_survey
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 SAME_NAME = {"key": "/etc/ssl/www.key", "certificate": "/etc/ssl/www.pem"}
