@@ -143,7 +143,7 @@ progress:
   returned: success
   type: dict
 assumed_cas:
-  description: By key identifier, the expiry of each CA with which the run has planned. Null if nothing can be delivered.
+  description: By key identifier, the expiry of each CA with which the run has planned. Null after an obstacle.
   returned: success
   type: dict
 problem:
