@@ -28,5 +28,6 @@ class ActionModule(CallingAction):
     def work(self, play: PlayAccess, options: dict[str, Any]) -> TaskResult:
         board = Board(options["routine"], play.host)
         number = int(options["number"])
-        running.perform(board, number, Supplies(play, options.get("issuer"), options, board.read_reply(number)))
+        supplies = Supplies(play, options.get("issuer", {}), options, board.read_reply(number))
+        running.perform(board, number, supplies)
         return play.add_changes({})

@@ -28,7 +28,7 @@ class IssuerGroup(TypedDict):
     """One issuer and the keys that it certifies. The modules validate the values later."""
 
     kind: str
-    settings: object
+    settings: Any
     #: The option ``keys`` of key_certificate, without defaults.
     certificates: list[dict[str, Any]]
 

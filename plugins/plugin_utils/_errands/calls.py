@@ -124,10 +124,16 @@ UPDATE_TRUST: Call[KeysOptions, TrustValues] = Call("key_services", _STATE)
 PLAN_CRLS: Call[KeysOptions, CrlPlan] = Call("key_services")
 
 
+class PeopleEntry(TypedDict, total=False):
+    """What the routine reads of an entry in ``keyops_people_keys``."""
+
+    issuer: Any
+
+
 class PeopleOptions(TypedDict, total=False):
     """Those that the routine reads or sets. It passes the role's others on."""
 
-    keys: list[Any] | None
+    keys: list[PeopleEntry] | None
     issuer: Any
     trusted_roots: list[object]
     previous: _people_keys.Progress
@@ -171,6 +177,14 @@ CERTIFY_REQUESTER: Call[RequesterOptions, RequesterValues] = Call("requester_cer
 REQUEST: Call[RequestOptions, RequestResult] = Call("recovery_request", _STATE)
 RECOVER: Call[RecoveryOptions, RecoveryResult] = Call("key_recovery", _STATE)
 JOIN_LETTERS: Call[RecoveryOptions, JointLetters] = Call("key_recovery", _STATE)
+
+
+class CaSettings(TypedDict, total=False):
+    """The settings of the issuer ``authority`` that lead an errand to its CA."""
+
+    host: str | None
+    key: str
+    certificate: str
 
 
 class SigningOptions(TypedDict):

@@ -57,6 +57,13 @@ class Answer(Generic[ReplyT]):
         return cls(dumped["reply"], Failure.read(dumped["failure"]) if dumped["failure"] else None)
 
 
+class IssuerOption(TypedDict, total=False):
+    """An issuer as the user wrote it, with the kinds whose settings an errand needs."""
+
+    authority: Mapping[str, object]
+    acme: object
+
+
 @dataclass(frozen=True)
 class Supplies:
     """The context of the task that runs an errand. It must not be stored on the board.
@@ -68,7 +75,7 @@ class Supplies:
     """
 
     play: PlayAccess
-    issuer: Any = dataclasses.field(repr=False)
+    issuer: IssuerOption = dataclasses.field(repr=False)
     options: Mapping[str, Any] = dataclasses.field(repr=False)
     earlier_reply: Any = None
 

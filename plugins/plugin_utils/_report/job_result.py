@@ -29,7 +29,8 @@ from .key_outcomes import KeyOutcome, read_outcomes
 from .play_hosts import Host
 
 if TYPE_CHECKING:
-    from .registered import PeopleResult
+    from ...module_utils._protocol.fleet_audit import FindingRow
+    from .registered import AuditResult, PeopleResult, StatusResult
 
 _PEOPLE_TOTALS: Final = ("listed", "with_keys", "left", "changed", "files", "pages")
 _AUDIT_TOTALS: Final = ("hosts", "hosts_audited", "keys", "accepted")
@@ -46,6 +47,16 @@ OF_ONE_HOST = ("audit", "status")
 
 #: Failures, each with its host. That is empty if none applies.
 Failures = list[tuple[str, Failure]]
+
+
+@dataclass
+class _KeyCounts:
+    """The member ``counts`` for a playbook that works on the keys of each host."""
+
+    hosts: int = 0
+    failed_hosts: int = 0
+    changed: int = 0
+    unfinished: int = 0
 
 
 @dataclass
@@ -93,9 +104,9 @@ def read(playbook: str, hosts: Iterable[Host], own: Host, evaluate: Callable[[st
         evaluate: Returns the value of one of its variables.
     """
     if playbook == "audit":
-        return read_audit(own, str(evaluate("keyops_audit_fail_at")))
+        return read_audit(own.variables.get("keyops_audit", {}), own.has_failed, str(evaluate("keyops_audit_fail_at")))
     if playbook == "status":
-        return read_status(own)
+        return read_status(own.variables.get("__keyops_status", {}), own.has_failed)
     if playbook == "request":
         return read_request(own)
     if playbook == "recover":
@@ -107,19 +118,20 @@ def read_hosts(playbook: str, hosts: Iterable[Host]) -> JobResult:
     """Return the result of a playbook that works on the keys of each host."""
     if playbook == "people":
         return _read_people(hosts)
-    counts = dict.fromkeys(("hosts", "failed_hosts", "changed", "unfinished"), 0)
+    totals = _KeyCounts()
     pending = 0
     failures: Failures = []
     for host in hosts:
         outcomes = read_outcomes(host.variables, [playbook], explain=True, failure=host.failure)
         of_keys = [outcome for outcome in outcomes if outcome.subject.name and not outcome.is_about_service]
-        counts["hosts"] += 1
-        counts["changed"] += len({outcome.subject.name for outcome in of_keys if not outcome.undone})
-        counts["unfinished"] += len({outcome.subject.name for outcome in of_keys if outcome.undone})
+        totals.hosts += 1
+        totals.changed += len({outcome.subject.name for outcome in of_keys if not outcome.undone})
+        totals.unfinished += len({outcome.subject.name for outcome in of_keys if outcome.undone})
         pending += len({outcome.subject.name for outcome in of_keys if outcome.is_pending})
         if host.has_failed:
-            counts["failed_hosts"] += 1
+            totals.failed_hosts += 1
             failures += [(host.name, failure) for failure in _list_host_failures(host, outcomes)]
+    counts = asdict(totals)
     if pending:
         counts["pending"] = pending
     if failures:
@@ -165,7 +177,7 @@ def _read_people(hosts: Iterable[Host]) -> JobResult:
     counts = Counter(dict.fromkeys(("hosts", "failed_hosts", *_PEOPLE_TOTALS, "pending", "histories"), 0))
     result = JobResult("people", "done")
     for host in hosts:
-        registered = host.variables.get("__keyops_people", {})
+        registered: PeopleResult = host.variables.get("__keyops_people", {})
         if not (registered or host.has_failed):  # it is no station
             continue
         counts["hosts"] += 1
@@ -221,33 +233,36 @@ def read_recovery(host: Host, named_request: str) -> JobResult:
     return result
 
 
-def read_audit(host: Host, fail_at: str) -> JobResult:
+def read_audit(registered: AuditResult, has_failed: bool, fail_at: str) -> JobResult:
     """Return the result of the playbook audit, whose evaluation is registered for every host."""
-    registered = host.variables.get("keyops_audit", {})
     if "audit" not in registered:
         return JobResult("audit", "failed", failures=[("", Failure.read(registered))])
 
     summary = registered["audit"]["summary"]
     counts: dict[str, int] = {name: summary[name] for name in _AUDIT_TOTALS}
     counts.update(summary["findings"])
-    if not host.has_failed:
+    if not has_failed:
         return JobResult("audit", "done", counts)
     if not registered["reached"]:
         return JobResult("audit", "failed", counts, [("", Failure.read(registered))])
 
     severities = SEVERITIES[SEVERITIES.index(fail_at) :] if fail_at in SEVERITIES else SEVERITIES
     counts["failures"] = sum(counts[severity] for severity in severities)  # the list of findings is abridged
+    return JobResult("audit", "failed", counts, _list_findings(registered["audit"]["findings"], severities))
+
+
+def _list_findings(rows: Iterable[FindingRow], severities: Sequence[str]) -> Failures:
+    """Return the findings with these severities that are not accepted."""
     failures = []
-    for row in registered["audit"]["findings"]:
+    for row in rows:
         if row["severity"] in severities and not row["accepted"]:
-            remedy = f"{row['detail'].removesuffix('.')}. {row['remedy']}"
-            failures.append((row["host"], Failure(remedy, row["id"], row["place"] or row["key_id"])))
-    return JobResult("audit", "failed", counts, failures)
+            message = f"{row['detail'].removesuffix('.')}. {row['remedy']}"
+            failures.append((row["host"], Failure(message, row["id"], row["place"] or row["key_id"])))
+    return failures
 
 
-def read_status(host: Host) -> JobResult:
+def read_status(registered: StatusResult, has_failed: bool) -> JobResult:
     """Return the result of the playbook status."""
-    registered = host.variables.get("__keyops_status", {})
     if "status" not in registered:
         return JobResult("status", "failed", failures=[("", Failure.read(registered))])
 
@@ -255,7 +270,7 @@ def read_status(host: Host) -> JobResult:
     counts["unprotected_volumes"] = registered["unprotected_volumes"]
     counts["missing"] = len(registered["status"].get("differences", ()))
     counts.update(Counter(row["state"] for row in screen.list_held_requests(registered["status"])))
-    if not host.has_failed:
+    if not has_failed:
         return JobResult("status", "done", counts)
     failures = list(_list_status_failures(registered["status"])) or [("", Failure.read(registered))]
     return JobResult("status", "failed", counts, failures)

@@ -33,7 +33,15 @@ if TYPE_CHECKING:
     )
     from .._provisioning.pass_results import ArchivedValues, GeneratedValues, RequestedValues
     from .._rotation.rotation_results import OutcomeRow
-    from .registered import CardsResult, ProvisionResult, ServicesReport, Variables
+    from .registered import (
+        ApprovalResult,
+        CardsResult,
+        DecryptionResult,
+        ProvisionResult,
+        RotationResult,
+        ServicesReport,
+        Variables,
+    )
 
     _KeyRow = (
         csr.Row
@@ -240,9 +248,8 @@ def _read_host_failure(failure: Failure | None, known: Sequence[KeyOutcome]) -> 
     return [_describe_failure(failure)]
 
 
-def _read_provision(variables: Variables) -> Iterator[KeyOutcome]:
+def _read_provision(result: ProvisionResult) -> Iterator[KeyOutcome]:
     """Yield the outcomes of the role provision, and one for each failed key whose problem none of them shows."""
-    result = variables.get("__keyops_provisioned", {})
     outcomes = list(_read_provision_steps(result))
     yield from outcomes
     reported = {outcome.subject.location for outcome in outcomes if outcome.undone}
@@ -256,7 +263,7 @@ def _read_provision_steps(result: ProvisionResult) -> Iterator[KeyOutcome]:
     yield from _read_failure(result)
     for failure in result.get("failures", ()):
         yield _describe_failure(Failure.read(failure))
-    certificate_rows = result.get("certified", {}).get("results") or []
+    certificate_rows: list[key_certificate.Row] = result.get("certified", {}).get("results") or []
     certified = {row["key"] for row in certificate_rows if row["changed"]}
     only_certified = {key for key in result.get("_only_new_certificates", ()) if key in certified}
     yield from _read_generated(result.get("generated", {}))
@@ -301,9 +308,8 @@ def _read_disks(rows: Iterable[disk_keys.Row]) -> Iterator[KeyOutcome]:
             yield _describe_error(subject, "FAILED", error)
 
 
-def _read_rotate(variables: Variables) -> Iterator[KeyOutcome]:
+def _read_rotate(result: RotationResult) -> Iterator[KeyOutcome]:
     """Yield the outcomes of rotating keys and renewing certificates."""
-    result = variables.get("keyops_rotation", {})
     outcomes = result.get("outcomes")
     if outcomes is None:
         yield from _read_failure(result)
@@ -364,14 +370,20 @@ def _read_deliver(variables: Variables) -> Iterator[KeyOutcome]:
     """Yield the outcomes of exporting keys to their owners, and of deleting the host's copies."""
     result = variables.get("__keyops_delivered", {})
     yield from _read_failure(result)
-    for row in result.get("results") or ():
-        if row["changed"]:
-            verb = "exported to"
-            if row["action"] == "adjusted":
-                verb = "given new permissions in" if row["digest"] else "given more certificates on"
-            yield from (KeyOutcome(Subject.of_row(key), f"{verb} {row['dest']}") for key in row["keys"])
+    yield from _read_exports(result.get("results") or ())
     yield from _read_changes(variables.get("__keyops_cards", {}), "given its certificate")
     yield from _read_generated(variables.get("__keyops_cleared", {}))
+
+
+def _read_exports(rows: Iterable[key_export.Row]) -> Iterator[KeyOutcome]:
+    for row in rows:
+        if not row["changed"]:
+            continue
+        verb = "exported to"
+        if row["action"] == "adjusted":
+            verb = "given new permissions in" if row["digest"] else "given more certificates on"
+        for key in row["keys"]:
+            yield KeyOutcome(Subject.of_row(key), f"{verb} {row['dest']}")
 
 
 def _read_request(variables: Variables) -> Iterator[KeyOutcome]:
@@ -387,26 +399,29 @@ def _read_recover(variables: Variables) -> Iterator[KeyOutcome]:
     """Yield an outcome for each key that the host has recovered, and one for each recovery that has failed."""
     for recovery in variables.get("__keyops_recoveries_by_owner") or [variables.get("__keyops_recovery", {})]:
         yield from _read_failure(recovery)
-        rows = [row for row in recovery.get("results") or () if row.get("refusal") or row.get("changed")]
-        counts = Counter(row.get("key") for row in rows)
-        for row in rows:
-            subject = Subject.of_row(row)
-            if subject.location and counts[subject.location] > 1:  # several identities of one age file
-                subject = replace(subject, location=age_locations.locate(subject.location, subject.key_id))
-            refusal = row.get("refusal")
-            yield _describe_error(subject, "NOT recovered", refusal) if refusal else KeyOutcome(subject, "recovered")
+        yield from _read_recovered_keys(recovery.get("results") or ())
 
 
-def _read_approve(variables: Variables) -> Iterator[KeyOutcome]:
+def _read_recovered_keys(rows: Iterable[key_recovery.Row]) -> Iterator[KeyOutcome]:
+    reported = [row for row in rows if row.get("refusal") or row.get("changed")]
+    counts = Counter(row.get("key") for row in reported)
+    for row in reported:
+        subject = Subject.of_row(row)
+        if subject.location and counts[subject.location] > 1:  # several identities of one age file
+            subject = replace(subject, location=age_locations.locate(subject.location, subject.key_id))
+        refusal = row.get("refusal")
+        yield _describe_error(subject, "NOT recovered", refusal) if refusal else KeyOutcome(subject, "recovered")
+
+
+def _read_approve(result: ApprovalResult) -> Iterator[KeyOutcome]:
     """Yield for each key in a recovery request whether the agent has approved it."""
-    for row in variables.get("__keyops_approval", {}).get("results") or ():
+    for row in result.get("results") or ():
         text = "approved" if row["groups"] else "NOT approved"
         yield KeyOutcome(Subject(key_id=row["key_id"]), text, not row["groups"])
 
 
-def _read_decrypt(variables: Variables) -> Iterator[KeyOutcome]:
+def _read_decrypt(result: DecryptionResult) -> Iterator[KeyOutcome]:
     """Yield for each key of a data recovery how many mails and files it has decrypted."""
-    result = variables.get("__keyops_data_recovered", {})
     yield from _read_failure(result)
     totals: Counter[str] = Counter()
     for row in result.get("results") or ():
@@ -417,12 +432,12 @@ def _read_decrypt(variables: Variables) -> Iterator[KeyOutcome]:
 
 _STEPS: dict[str, Callable[[Variables], Iterator[KeyOutcome]]] = {
     "prepare": lambda _variables: iter(()),  # it touches no key
-    "provision": _read_provision,
+    "provision": lambda variables: _read_provision(variables.get("__keyops_provisioned", {})),
     "archive": _read_archive,
-    "rotate": _read_rotate,
+    "rotate": lambda variables: _read_rotate(variables.get("keyops_rotation", {})),
     "deliver": _read_deliver,
     "request": _read_request,
-    "approve": _read_approve,
+    "approve": lambda variables: _read_approve(variables.get("__keyops_approval", {})),
     "recover": _read_recover,
-    "decrypt": _read_decrypt,
+    "decrypt": lambda variables: _read_decrypt(variables.get("__keyops_data_recovered", {})),
 }

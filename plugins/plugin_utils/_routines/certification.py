@@ -162,7 +162,7 @@ class Certification:
             groups.append((group, orders))
         return groups
 
-    def _send_to_ca(self, order: _Order, settings: Any) -> Ticket[Any]:
+    def _send_to_ca(self, order: _Order, settings: calls.CaSettings) -> Ticket[Any]:
         row = order.csr.row
         errand = kinds.SignCsr(
             host=str(settings.get("host") or ""),
@@ -252,7 +252,7 @@ class Certification:
         result = self._run.call(calls.PROVISION, options, duty="archiver")
 
         failure = result.failure or Failure()
-        rows = result.values.get("certified", {}).get("results", [])
+        rows: list[Row] = result.values.get("certified", {}).get("results", [])
         for row in rows:
             key = str(row["key"])
             if row["changed"]:

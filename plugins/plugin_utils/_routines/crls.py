@@ -31,7 +31,7 @@ def ask_issuers(run: Run, issuers: Issuers, dependants: Mapping[str, ca_dependan
     """Send an errand to each CA on a host or a token."""
     sent: list[Renewal] = []
     for renewal in crl_renewals.select(issuers):
-        settings = issuers[renewal["key_index"]]["authority"]
+        settings: calls.CaSettings = issuers[renewal["key_index"]]["authority"]
         host = str(settings.get("host") or "")
         certificate = settings.get("certificate")
         errand = kinds.RenewCrl(

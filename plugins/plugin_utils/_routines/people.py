@@ -64,7 +64,7 @@ class People(Routine[Inputs]):
             self._options["trusted_roots"] = people_roots.read_declared(self.run, self._options["trusted_roots"])
             self._call_again({})
         self._ask_cas()
-        self._crl_failures = crls.renew_for_people(self.run, self._options["keys"], self._options["issuer"])
+        self._crl_failures = crls.renew_for_people(self.run, self._entries, self._options["issuer"])
         if self.run.remember(self._has_changed_ca):
             self._call_again({})
             self._ask_cas()
@@ -93,6 +93,10 @@ class People(Routine[Inputs]):
         return result
 
     @property
+    def _entries(self) -> list[calls.PeopleEntry]:
+        return self._options["keys"] or []
+
+    @property
     def _requests(self) -> Requests:
         return self._result.values["requests"]
 
@@ -108,7 +112,7 @@ class People(Routine[Inputs]):
         assumed_cas = self._result.values["assumed_cas"]
         if assumed_cas is None:
             return False
-        for entry in self._options["keys"] or [{}]:
+        for entry in self._entries or [calls.PeopleEntry()]:
             issuer = entry.get("issuer") or self._options["issuer"]
             ca = present_cas.read_announced(issuer["authority"]) if "authority" in issuer else None
             if ca and assumed_cas.get(ca.ca_id) != ca.not_after:
@@ -125,7 +129,7 @@ class People(Routine[Inputs]):
 
     def _certify(self, to_certify: Sequence[WaitingKey]) -> dict[str, str]:
         """Obtain the certificates that need errands, and return by key why one has failed."""
-        entries = self._options["keys"] or []
+        entries = self._entries
         csrs = []
         for waiting in to_certify:
             entry = entries[waiting["position"]]
@@ -145,7 +149,7 @@ class People(Routine[Inputs]):
 
     def _list_issuers(self) -> dict[int, object]:
         """Return each distinct issuer by the position of an entry that has it. The default follows the last entry."""
-        entries = self._options["keys"] or []
+        entries = self._entries
         issuers = {len(entries): self._options["issuer"]} if self._options["issuer"] else {}
         for position, entry in enumerate(entries):
             if isinstance(entry, Mapping) and entry.get("issuer") and entry["issuer"] not in issuers.values():

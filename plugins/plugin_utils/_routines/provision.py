@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, TypedDict
 
 from ...module_utils._errors import FileMissing, HostError, KeyLost, PolicyRefused
-from ...module_utils._protocol.key_certificate import Row, get_declared_key
+from ...module_utils._protocol.key_certificate import Row, WaitingRow, get_declared_key
 from .._ansible import failures
 from .._ansible.failures import Failure
 from .._declaration import declared_keys, required_archives
@@ -31,6 +31,7 @@ from .routine import Routine
 from .run import Run, Stopped, require_success
 
 if TYPE_CHECKING:
+    from .._provisioning.ca_order import UncheckedCa
     from .._provisioning.pass_results import ProvisionedValues
     from .._report.registered import ProvisionResult, TokenValues
 
@@ -53,7 +54,7 @@ class Provision(Routine[Inputs]):
 
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
-        self._options = inputs["options"]
+        self._options: calls.ProvisionOptions = inputs["options"]
         self._declared = declarations.read_leniently(self._options["keys"])  # provisioned_keys refuses anything else
         self._values: ProvisionedValues = {}
         self._tokens: TokenValues | None = None
@@ -74,7 +75,7 @@ class Provision(Routine[Inputs]):
         self._provision()  # 2
         self._certify()  # 3
         self._fail_for_urgent_requests()
-        self._find_cas()  # 4
+        self._find_cas(self._values.get("unchecked_cas", ()))  # 4
         self._serve()  # 5
 
     def build_result(self) -> ProvisionResult:
@@ -142,7 +143,7 @@ class Provision(Routine[Inputs]):
         return [item for item in keys if item["key"] not in delivered]
 
     def _certify(self) -> None:
-        waiting = self._values.get("certified", {}).get("waiting", [])
+        waiting: list[WaitingRow] = self._values.get("certified", {}).get("waiting", [])
         for level in sorted({row["round"] for row in waiting}):
             rows = [row for row in waiting if row["round"] == level]
             self.run.stage = order.below_cas(level)
@@ -186,10 +187,10 @@ class Provision(Routine[Inputs]):
         )
         self._note_failure(self.run.call(calls.PROVISION, options, duty="archiver").failure)
 
-    def _find_cas(self) -> None:
+    def _find_cas(self, cas: Sequence[UncheckedCa]) -> None:
         """Predict the error with which a real run would fail for a CA that does not exist."""
         tickets = []
-        for ca in self._values.get("unchecked_cas", ()):
+        for ca in cas:
             path = ca["certificate"]
             batch = f"find {self.run.scope} {ca['host']}:{path}"
             errand = kinds.FindCaCertificate(host=ca["host"], label=f"find {path}", batch=batch, path=path)

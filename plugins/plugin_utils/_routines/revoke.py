@@ -100,7 +100,7 @@ def _revoke_at_engine(run: Run, offer: Offer) -> RevokedValues:
 
 
 def _send_to_ca(run: Run, position: int, offer: Offer) -> Ticket[RevokedValues]:
-    settings = offer["issuer"]["authority"]
+    settings: calls.CaSettings = offer["issuer"]["authority"]
     errand = kinds.RevokeCertificates(
         host=str(settings.get("host") or ""),
         label=f"revoke at {settings.get('certificate')}",

@@ -56,7 +56,7 @@ class Rotate(Routine[Inputs]):
 
     def __init__(self, run: Run, inputs: Inputs) -> None:
         super().__init__(run, inputs)
-        self._options = inputs["options"]
+        self._options: calls.RotateOptions = inputs["options"]
         self._declared = declarations.read_leniently(self._options["keys"])  # rotated_keys refuses anything else
         #: These three are from the latest result of rotated_keys. It has no progress if nothing is left to do.
         self._values: RotatedValues = {}

@@ -25,6 +25,7 @@ from .run import Run
 if TYPE_CHECKING:
     from .._provisioning.service_outcomes import Notification
     from .._report.registered import ServicesReport
+    from .._trust.members import PlannedVisit
 
 
 @dataclass(frozen=True)
@@ -131,17 +132,7 @@ class Services:
         if plan.failure or not plan.values["is_member"]:
             self._trust = TrustUpdate(failure=plan.failure)
             return self._trust
-        tickets = {}
-        for visit in plan.values["visits"]:
-            ca = InventoryCa(**visit["ca"])
-            label = f"read {ca.certificate}"
-            errand = kinds.ReadTrust(
-                host=ca.host, label=label, batch=visit["topic"], ca=visit["ca"], renews=visit["renews"]
-            )
-            tickets[ca.name] = run.send(errand)
-        run.stage = order.TRUST
-        run.wait()
-        reported = {name: _read_report(ticket.answer) for name, ticket in tickets.items()}
+        reported = self._read_cas(plan.values["visits"])
         result = call(partial(members.Member.update, reported=reported))
         values = result.values
         written = []
@@ -163,6 +154,20 @@ class Services:
             "not_notified": notification["not_notified"] if notification else {},
             "trust_files": list(self._trust.written),
         }
+
+    def _read_cas(self, visits: Sequence[PlannedVisit]) -> dict[str, Mapping[str, Any]]:
+        """Wait until no CA changes any more, and return their reports by name."""
+        tickets = {}
+        for visit in visits:
+            ca = InventoryCa(**visit["ca"])
+            label = f"read {ca.certificate}"
+            errand = kinds.ReadTrust(
+                host=ca.host, label=label, batch=visit["topic"], ca=visit["ca"], renews=visit["renews"]
+            )
+            tickets[ca.name] = self._run.send(errand)
+        self._run.stage = order.TRUST
+        self._run.wait()
+        return {name: _read_report(ticket.answer) for name, ticket in tickets.items()}
 
     def _select_items(self, keys: Sequence[str] | None) -> list[declared_keys.ModuleItem]:
         settings = self._settings

@@ -11,6 +11,7 @@ from ansible import constants
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import StateError
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_files
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.failures import Failure
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands import kinds, order, running
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.board import Board, Pause
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._errands.errand import Answer
@@ -94,15 +95,15 @@ def test_a_common_answer_also_serves_a_later_batch():
     assert second.collect_answers() == [Answer()]
 
 
-@pytest.mark.parametrize("problem", [None, {"msg": "no key", "error_class": "FileMissing", "remedies": []}])
-def test_a_finished_host_continues_only_for_news(problem):
+@pytest.mark.parametrize("failure", [None, Failure("no key", "FileMissing")])
+def test_a_finished_host_continues_only_for_news(failure):
     first = post("web1", renew_crl(), is_final=True)
     post("web2", renew_crl(), is_final=True)
     assert describe_work("web2")["continues"]
 
-    first.record_answers(0, [Answer(problem=problem)])
+    first.record_answers(0, [Answer(failure=failure)])
 
-    assert describe_work("web2")["continues"] is bool(problem)
+    assert describe_work("web2")["continues"] is bool(failure)
 
 
 def test_a_missing_answer_names_the_host_that_was_to_ask():
