@@ -2,10 +2,11 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The examples of the README and of the pages on TLS and the CA, read from the pages and run with a simulated nginx."""
+"""The examples of the README and of the guides for servers, read from the pages and run with a simulated nginx."""
 
 import os
 import shutil
+import subprocess
 from pathlib import Path
 from unittest import mock
 
@@ -21,6 +22,7 @@ pytestmark = pytest.mark.system
 
 TLS_PAGE = "docs/how-to/tls.md"
 CA_PAGE = "docs/how-to/run-a-ca.md"
+CHANGE_PAGE = "docs/how-to/change-a-key.md"
 
 
 class Reader:
@@ -111,6 +113,35 @@ def test_a_self_signed_service_moves_to_its_own_ca(reader):
     reader.run("provision")
 
     reader.verify_site(reader.etc / "keyops/ca/root.pem")
+
+
+@pytest.mark.full
+def test_a_key_gets_a_name_and_a_passphrase_and_outlives_its_item(reader):
+    (self_signed,) = read_blocks(TLS_PAGE, "Self-signed", "yaml")
+    reader.write_host("web1", self_signed)
+    reader.run("provision")
+    host = reader.hosts["web1"]
+    key = reader.certificate.with_suffix(".key")
+    public_key = openssl("pkey", "-pubout", "-in", key)
+
+    (two_names,) = read_blocks(CHANGE_PAGE, "Add or remove a name", "yaml")
+    host.update(reader.load(two_names))
+    reader.run("provision")
+    assert b"DNS:shop.example.com" in openssl("x509", "-text", "-in", reader.certificate)
+
+    (commands,) = read_blocks(CHANGE_PAGE, "Change the passphrase", "sh")
+    script = commands.replace("=/etc/", f"={reader.etc}/")
+    for typed in (["first-phrase"] * 2, ["first-phrase", "second-phrase", "second-phrase"]):
+        # A new session has no terminal, so OpenSSL reads the answers from standard input.
+        answers = "\n".join(typed) + "\n"
+        subprocess.run(["sh", "-c", script], input=answers, text=True, start_new_session=True, check=True)
+        host["keyops_keys"][0]["passphrase"] = typed[-1]
+        assert not reader.run("provision").changed
+
+    host["keyops_keys"] = [{"key": str(key.with_name("other.key")), "usage": "signature"}]
+    reader.run("provision")
+    reader.run("rotate")
+    assert openssl("pkey", "-pubout", "-in", key, "-passin", "pass:second-phrase") == public_key
 
 
 def test_one_run_creates_a_ca_and_certifies_the_fleet(reader):

@@ -1,0 +1,5 @@
+---
+minor_changes:
+  - >-
+    documentation - the how-to "Change a key" shows how to add a name, change a passphrase, and stop managing a key.
+    Issuers, your own CA, CRLs, token devices, shared HSMs and the removal of keys have reference pages of their own.
