@@ -3,7 +3,7 @@
 
 """The table of algorithms: one row for each key type, with its usages and its implementation.
 
-A new algorithm is a new row (docs/architecture.md, "Extending the collection"). The table is an allow-list: a type
+A new algorithm is a new row (docs/internals/extending.md, "An algorithm"). The table is an allow-list: a type
 without a row has no usage, so its keys are neither generated nor archived.
 
 cryptography is imported only when a key is generated or read, because options need only the names.

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""The folders are the layers, and an import never points back up (docs/architecture.md)."""
+"""The folders are the layers, and an import never points back up (docs/internals/source-layout.md)."""
 
 from __future__ import annotations
 

@@ -4,7 +4,7 @@
 
 """Faults of the product that histories reach, and that are not fixed yet. Each is counted instead of reported.
 
-Delete an entry together with its fault. docs/architecture.md lists the situations that histories do not enter.
+Delete an entry together with its fault. README.md lists the situations that histories do not enter.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._statements impor
 
 PLUGINS = Path(__file__).parents[4] / "plugins"
 SCHEMA = PLUGINS / "plugin_utils" / "_policy" / "policy.schema.json"
-#: docs/architecture.md, "Extending the collection", names these.
+#: docs/internals/extending.md, "An algorithm", names these.
 PLACES = {
     "doc_fragments/private_key.py",
     "doc_fragments/rotation.py",
