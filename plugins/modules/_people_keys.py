@@ -154,6 +154,11 @@ awaited:
   description: The numbers of people whose files wait for a CA, and for the agents.
   returned: success
   type: dict
+failed_ids:
+  description: The IDs of the people who have a problem.
+  returned: success
+  type: list
+  elements: str
 requests:
   description: The roots, certificates, revocations and recoveries that the role must obtain before the next call.
   returned: success

@@ -77,6 +77,15 @@ def _has_keys(run: PeopleRun, person: Person) -> bool:
     return not is_waiting and person.find_current().keys() >= run.wanted.entries.keys()
 
 
+def list_failed_ids(run: PeopleRun) -> list[str]:
+    """Return the IDs of the people who have a problem. Other problems are those of a file, a row, or everyone."""
+    staff = run.wanted.staff
+    known = {person.id for person in run.people.values()}
+    known.update(row.id for row in staff.rows)
+    known.update(mistake.person_id for mistake in staff.mistakes)
+    return [subject for subject in run.progress["problems"] if subject in known]
+
+
 def build_failure(run: PeopleRun) -> Failure | None:
     """Return the failure that names every problem once, with the people who have it; None if there is none."""
     people_by_message: dict[str, list[str]] = {}

@@ -204,7 +204,8 @@ def _list_people_failures(registered: PeopleResult) -> list[Failure]:
     """Return a failure for each person or row that has a problem, and those of the CRLs."""
     progress = registered.get("progress")
     problems = progress["problems"] if progress else {}
-    failures = [Failure.of_row(error, person) for person, error in problems.items()]
+    person_ids = set(registered.get("failed_ids", ()))
+    failures = [Failure.of_row(error, name if name in person_ids else "") for name, error in problems.items()]
     return failures + [Failure.read(failure) for failure in registered.get("failures", ())]
 
 

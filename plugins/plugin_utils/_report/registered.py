@@ -69,6 +69,7 @@ class PeopleResult(FailureValues, total=False):
     totals: _people_keys.Totals
     awaited: _people_keys.Awaited
     progress: _people_keys.Progress
+    failed_ids: list[str]
     #: The recovery requests that the run has created or continued.
     request_ids: list[str]
     #: Those that belong to no single person.

@@ -80,6 +80,7 @@ class People(Routine[Inputs]):
             "totals": values["totals"],
             "awaited": values["awaited"],
             "progress": values["progress"],
+            "failed_ids": values["failed_ids"],
             "request_ids": self._request_ids,
             "failures": [failure.dump() for failure in self._crl_failures],
         }

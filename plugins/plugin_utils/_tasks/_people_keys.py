@@ -118,6 +118,7 @@ class PeopleValues(TypedDict):
     progress: protocol.Progress
     totals: protocol.Totals
     awaited: protocol.Awaited
+    failed_ids: list[str]
     lines: list[str]
     #: By key identifier, the expiry of each CA that the plan has assumed. None if nothing can be delivered.
     assumed_cas: dict[str, str] | None
@@ -483,6 +484,7 @@ def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:
         progress=people_run.progress,
         totals=summary.count(people_run),
         awaited=summary.count_awaited(people_run),
+        failed_ids=summary.list_failed_ids(people_run),
         lines=summary.format_lines(people_run),
         assumed_cas=unfit_keys.describe_cas(people_run.observed) if people_run.wanted.can_deliver else None,
         problem=failure.dump() if failure else None,

@@ -74,7 +74,10 @@ def test_the_result_tells_what_a_run_waits_for_and_who_has_failed(staff_site):
     twin.addresses = person.addresses
     result = staff_site.run().artifacts["keyops_result"]
     assert result["outcome"] == "failed"
-    assert any(twin.id in row["key"] and row["error_class"] == "OptionError" for row in result["failed_keys"])
+    assert (twin.id, "OptionError") in [(row["key"], row["error_class"]) for row in result["failed_keys"]]
+
+    result = staff_site.run(keyops_people_profile="pager").artifacts["keyops_result"]
+    assert [row["key"] for row in result["failed_keys"] if "pager" in row["remedy"]] == [None]
 
 
 @pytest.mark.system
