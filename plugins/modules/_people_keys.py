@@ -101,14 +101,14 @@ options:
     description: RV(progress) of the run's previous call.
     type: dict
   issuer_problems:
-    description: After the tasks for RV(to_certify), why each key got no certificate.
+    description: After the errands for certificates, why each key got no certificate.
     type: dict
   history_results:
-    description: The results of the tasks for RV(to_recover).
+    description: The results of the requested recoveries.
     type: list
     elements: dict
   revoked:
-    description: The results of the tasks for RV(to_revoke).
+    description: The results of the requested revocations.
     type: list
     elements: dict
 extends_documentation_fragment:

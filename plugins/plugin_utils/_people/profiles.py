@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from ...module_utils._delivery import export_profiles
 from ...module_utils._errors import OptionError
+from ...module_utils._remedies import offer
 
 DEFAULT = "windows"
 VARIABLE = "keyops_people_profile"
@@ -33,5 +34,6 @@ def read_default(value: object) -> str:
     """Return the name of the profile for the rows that have none."""
     name = str(value or DEFAULT).lower()
     if name not in PROFILES:
-        raise OptionError(f"{VARIABLE}: it must be one of {', '.join(PROFILES)}")
+        remedy = offer(f"it must be one of {', '.join(PROFILES)}", "correct")
+        raise OptionError(f"{VARIABLE}: {remedy}")
     return name
