@@ -76,8 +76,9 @@ def test_the_result_tells_what_a_run_waits_for_and_who_has_failed(staff_site):
     assert result["outcome"] == "failed"
     assert (twin.id, "OptionError") in [(row["key"], row["error_class"]) for row in result["failed_keys"]]
 
+    person.left = _yesterday(staff_site)
     result = staff_site.run(keyops_people_profile="pager").artifacts["keyops_result"]
-    assert [row["key"] for row in result["failed_keys"] if "pager" in row["remedy"]] == [None]
+    assert [row["key"] for row in result["failed_keys"] if "stops deliveries" in row["remedy"]] == [None]
 
 
 @pytest.mark.system
