@@ -63,9 +63,9 @@ class ActionModule(LifecycleAction):
         result = super().run(tmp, task_vars)
         if "progress" not in result:
             return result
-        if self._names:
-            progress = Progress.load(result["progress"])
-            progress.names.update(self._names)
+        progress = Progress.load(result["progress"])
+        progress.names.update(self._names)
+        if progress.names:  # without facts, they are those of the keys' certificates
             unknown_names.add_to_rows(progress.requests.waiting, progress.names)
             result["progress"] = progress.dump()
         rotation_peers.announce(str(self._variables.get("inventory_hostname")), result)
