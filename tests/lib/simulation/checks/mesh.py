@@ -38,9 +38,12 @@ def check_members_accept_each_other(step: Transition) -> Iterator[str]:
         if _is_under_former_root(step, chain):
             is_named = client.items[MEMBER_KEY]["key"] in step.outcome.screen
             is_named |= step.world.mesh.intermediate.item["key"] in step.outcome.screen
-            require(is_named, "mesh: no warning", f"{client.name} has a certificate under a former root key")
-            yield "mesh: a warning names a certificate under a former root key"
-            continue
+            if is_named:
+                yield "mesh: a warning names a certificate under a former root key"
+                continue
+            # Only the root can report its new key. While it is switched off, the handshake must work instead.
+            is_off = not step.world.mesh.root_host.is_reachable
+            require(is_off, "mesh: no warning", f"{client.name} has a certificate under a former root key")
         error = find_error(step, step.after, server, chain)
         require(error is None, "mesh: handshake", f"{server.name} rejects {client.name}: {error}")
         power = "on" if step.world.mesh.root_host.is_reachable else "off"
