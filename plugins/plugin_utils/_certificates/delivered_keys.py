@@ -7,8 +7,8 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
 from ...module_utils._formats import times
 from .._ledger import archive_defects
@@ -83,5 +83,13 @@ def read(
 
     archived = {key.key_id for key in keys if not key.signs}
     unidentified = {entry for entry, issuer in issuers.items() if not issuer.ca_id}
-    noted = issuer_notes.read_by_digest(vault, {key.digest for key in keys if key.entry in unidentified})
+    noted = {key.digest: key.issuer_id for key in keys if key.issuer_id}
+    unread = {key.digest for key in keys if key.entry in unidentified} - noted.keys()
+    noted.update(issuer_notes.read_by_digest(vault, unread))
     return DeliveredFacts(issuers, archive_defects.find(vault, archived.union(further_key_ids)), noted)
+
+
+def add_issuers(vault: Vault, keys: Sequence[DeliveredKey]) -> tuple[DeliveredKey, ...]:
+    """Return newly certified keys with the issuers that the vault has noted for them."""
+    noted = issuer_notes.read_by_digest(vault, [key.digest for key in keys])
+    return tuple(replace(key, issuer_id=noted.get(key.digest, "")) for key in keys)

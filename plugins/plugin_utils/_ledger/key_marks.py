@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
+from functools import cache
 
 from ...module_utils._errors import VaultForbidden
 from ...module_utils._formats import paths
@@ -31,7 +32,7 @@ class KeyMarks:
 
 
 def read(vault: Vault) -> KeyMarks:
-    """List the four kinds of notes."""
+    """Return the filters. Each lists its notes when it is first used."""
     return KeyMarks(
         select_frozen=_build_filter(vault, paths.FREEZES),
         select_held=_build_filter(vault, paths.HOLDS),
@@ -41,8 +42,15 @@ def read(vault: Vault) -> KeyMarks:
 
 
 def _build_filter(vault: Vault, prefix: str) -> KeyFilter:
-    try:
-        key_ids = frozenset(path.removeprefix(prefix).partition("/")[0] for path in vault.list(prefix))
-    except VaultForbidden:
-        return frozenset
-    return key_ids.intersection
+    @cache
+    def list_marked() -> frozenset[str] | None:
+        try:
+            return frozenset(vault.list_level(prefix))
+        except VaultForbidden:
+            return None
+
+    def select(key_ids: Collection[str]) -> Collection[str]:
+        marked = list_marked()
+        return frozenset(key_ids) if marked is None else marked.intersection(key_ids)
+
+    return select

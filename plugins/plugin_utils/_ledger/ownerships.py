@@ -22,6 +22,7 @@ from . import holdings, key_movements, owner_spellings, records, signing_registe
 from .entries import key_notes, observed_keys, owner_notes, person_notes
 from .entries.owner_notes import Ownership
 from .key_evidence import KeyEvidence
+from .people import Concerned
 
 
 class Ownerships:
@@ -36,19 +37,24 @@ class Ownerships:
         people: The people of the playbook people, by normalized ID.
     """
 
-    def __init__(self, vault: Vault, hosts: Collection[str]) -> None:
-        """Read the vault of these hosts, which has no index by owner. The duty archiver suffices."""
+    def __init__(self, vault: Vault, hosts: Collection[str], concerned: Concerned | None = None) -> None:
+        """Read the vault of these hosts, which has no index by owner. The duty archiver suffices.
+
+        Args:
+            concerned: The only people for whom it must answer. Their colleagues' own keys are then left out.
+        """
         self._vault = vault
         self._hosts = hosts
-        self.people, _damaged = person_notes.read_all(vault)
+        self.people = concerned.everyone if concerned else person_notes.read_all(vault)[0]
+        skipped = concerned.list_colleagues_keys() if concerned else set()
         self.archived: set[str] = set()
-        self.certificates = {certificate.der for certificate in key_notes.iterate_certificates(vault)}
+        self.certificates = {certificate.der for certificate in key_notes.iterate_certificates(vault, skipped)}
         self.archived_certificates: dict[str, set[bytes]] = {}
         self.past_owners: dict[str, set[str]] = {}
-        statements = self._read_proven(vault)
+        statements = self._read_proven(vault, skipped)
         proven_ids = {key_id for key_id, _host in statements}
         of_former_names = _select_unlisted(statements.values(), set(hosts))
-        for note in owner_notes.read_all(vault):
+        for note in owner_notes.read_all(vault, skipped):
             is_renamed = _identify(note) in of_former_names
             if (note.key_id, note.host) in statements or note.key_id not in proven_ids or is_renamed:
                 statements[note.key_id, note.host] = note
@@ -93,13 +99,13 @@ class Ownerships:
         """By host and location, the keys that runs have observed."""
         return observed_keys.read_all(self._vault, self._hosts)
 
-    def _read_proven(self, vault: Vault) -> dict[tuple[str, str], Ownership]:
+    def _read_proven(self, vault: Vault, skipped: Set[str]) -> dict[tuple[str, str], Ownership]:
         """Return, by key ID and host, what the signing register and the archive records say."""
         statements = {}
-        for entry in signing_register.iterate_proven(vault):
+        for entry in signing_register.iterate_proven_of(vault, None, skipped):
             statement = Ownership(entry.key_id, entry.host, entry.place, entry.host, entry.created)
             statements[entry.key_id, entry.host] = statement
-        for record in records.iterate_all_valid(vault):
+        for record in records.iterate_all_valid(vault, skipped):
             self.archived.add(record.key_id)
             self.certificates.update(record.certificates)
             self.archived_certificates.setdefault(record.key_id, set()).update(record.certificates)

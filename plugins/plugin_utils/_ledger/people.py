@@ -6,13 +6,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from typing import Protocol
 
 from .._vault.contract import Vault
 from . import certificate_standing, standing
 from .entries import delivered_cas, person_notes
+from .owner_spellings import normalize
 from .person import DeliveredKey, Delivery, Person
 
 
@@ -48,13 +50,52 @@ class People:
         return frozenset(locations)
 
 
-def read(vault: Vault, further_ids: Iterable[str] = ()) -> People:
+class Owner(Protocol):
+    """A person, or their row of the list."""
+
+    @property
+    def id(self) -> str:
+        """The owner of their keys."""
+
+    @property
+    def former_owners(self) -> Sequence[str]:
+        """The other owners whose keys belong to their history."""
+
+
+@dataclass(frozen=True)
+class Concerned:
+    """The few ``people`` whose keys are searched, among ``everyone`` by normalized ID."""
+
+    people: Sequence[Owner]
+    everyone: Mapping[str, Person]
+
+    def list_colleagues_keys(self) -> set[str]:
+        """Return the IDs of the keys that were generated for other people, and that a search need not read.
+
+        The keys of former owners are not among them, because a correction of the list can give those to anyone.
+        """
+        names: set[str] = set()
+        for owner in self.people:
+            names.update(map(normalize, [owner.id, *owner.former_owners]))
+
+        own: set[str] = set()
+        others: set[str] = set()
+        for person_id, person in self.everyone.items():
+            if person_id in names:
+                own.update(person.list_generated_key_ids(), person.list_delivered_key_ids())
+            else:
+                others.update(person.list_generated_key_ids(), person.expired_key_ids)
+        return others - own
+
+
+def read(vault: Vault, further_ids: Iterable[str] = (), known_notes: dict[str, bytes] | None = None) -> People:
     """Return all people. The duty archiver or auditor suffices.
 
     Args:
         further_ids: The normalized IDs of people who may have no note yet, and whose departure is looked up too.
+        known_notes: See ``person_notes.read_all``.
     """
-    by_id, damaged = person_notes.read_all(vault)
+    by_id, damaged = person_notes.read_all(vault, known_notes)
     keys: list[DeliveredKey] = []
     held_key_ids: list[str] = []
     for person in by_id.values():

@@ -66,6 +66,7 @@ class DeliveredKey:
         key_owner: In a history, the owner for whom the key is archived.
         digest: The certificate's SHA-256 fingerprint. It is empty in a history, and so are the next three.
         was_banned: In a history, whether the key was already banned when the file was written.
+        issuer_id: A copy of the vault's note of the certificate's issuer, so that no run has to read that; or empty.
     """
 
     key_id: str
@@ -77,6 +78,7 @@ class DeliveredKey:
     not_before: str = ""
     not_after: str = ""
     was_banned: bool = False
+    issuer_id: str = ""
 
     @property
     def signs(self) -> bool:
@@ -183,6 +185,11 @@ class Delivery:
         return self.cause is Cause.HISTORY
 
     @property
+    def has_new_keys(self) -> bool:
+        """Whether its keys were generated for it, and not recovered or adopted."""
+        return self.cause not in (Cause.HISTORY, Cause.ADOPTED)
+
+    @property
     def is_in_progress(self) -> bool:
         """Whether a run has yet to make its file ready."""
         return self.stage in (Stage.STARTED, Stage.WRITTEN) and not self.is_withdrawn
@@ -239,7 +246,8 @@ class Person:
         left: The date from the list, once the departure is recorded; otherwise empty.
         current_from: The keys of deliveries with a lower number are no longer current.
         deliveries: Oldest first. Those that are finished and have expired are dropped.
-        former_key_ids: The keys in the files of dropped deliveries.
+        expired_key_ids: The keys in the files of dropped deliveries that were generated for the person.
+        former_key_ids: The other keys of dropped deliveries. A note of version 1 has all of them here.
         unused_key_ids: The keys that were generated for the person, and never written to a file.
         forgotten_key_ids: The keys that were delivered after the backup from which the vault was restored.
         trusted_from: Deliveries with a lower number precede those keys, so their own keys may have been lost since.
@@ -266,6 +274,7 @@ class Person:
     trusted_from: int = 0
     written_addresses: tuple[str, ...] = ()
     upn: str = ""
+    expired_key_ids: tuple[str, ...] = ()
     revision: int = field(default=0, compare=False)
 
     @property
@@ -300,7 +309,7 @@ class Person:
 
     def list_delivered_key_ids(self) -> set[str]:
         """Return the keys in all files that were ever written for the person, and the adopted ones."""
-        key_ids = set(self.former_key_ids)
+        key_ids = {*self.former_key_ids, *self.expired_key_ids}
         for delivery in self.deliveries:
             if delivery.has_file:
                 key_ids.update(key.key_id for key in delivery.keys)
@@ -310,7 +319,7 @@ class Person:
         """Return the IDs of the keys generated for this person, even unused ones. No other person can have them."""
         key_ids = set(self.unused_key_ids)
         for delivery in self.deliveries:
-            if delivery.cause not in (Cause.HISTORY, Cause.ADOPTED):
+            if delivery.has_new_keys:
                 key_ids.update(key.key_id for key in delivery.keys)
         return key_ids
 

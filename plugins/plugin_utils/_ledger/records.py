@@ -12,7 +12,7 @@ that parses is valid, but not necessarily true (see _formats/record.py).
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain, groupby, islice
@@ -88,10 +88,10 @@ def list_valid(revisions_or_problems: Iterable[RevisionOrProblem]) -> list[Recor
     return [revision for revision in revisions_or_problems if isinstance(revision, Record)]
 
 
-def iterate_all_valid(vault: Vault) -> Iterator[Record]:
-    """Yield every valid revision of every archive record in the vault, sorted by key ID."""
-    listing = list_objects(vault)
-    while chunk := dict(islice(listing, _KEYS_PER_BATCH)):
+def iterate_all_valid(vault: Vault, skipped: Set[str] = frozenset()) -> Iterator[Record]:
+    """Yield every valid revision of every archive record, sorted by key ID. The ``skipped`` keys are not read."""
+    key_ids = (key_id for key_id in vault.list_level(paths.RECORDS) if key_id not in skipped)
+    while chunk := list(islice(key_ids, _KEYS_PER_BATCH)):
         yield from chain.from_iterable(read_valid(vault, chunk).values())
 
 

@@ -19,7 +19,7 @@ raises AlgorithmUnavailable.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import asdict, dataclass, field
 
 from ...module_utils._errors import AlgorithmUnavailable, FormatError, PossessionNotProven
@@ -34,6 +34,8 @@ from .._vault.contract import Vault
 
 VERSION = "keyops-signing-key/1"
 _PAGE_SIZE = 1000
+#: The shorter names below ``signing/`` are the prefixes of other notes.
+_KEY_ID_DIGITS = 64
 _TIMES_PER_REQUEST = 5000
 _FIELDS = {
     "key_id": str,
@@ -224,9 +226,15 @@ def iterate_proven(vault: Vault, host: str | None = None) -> Iterator[SigningKey
     return iterate_proven_of(vault, None if host is None else [host])
 
 
-def iterate_proven_of(vault: Vault, hosts: Collection[str] | None) -> Iterator[SigningKey]:
-    """Yield the entries of these hosts that have a valid proof of possession. None stands for all hosts."""
-    entry_paths = (path for path in paging.walk_paths(vault, paths.SIGNING) if path.count("/") == 1)
+def iterate_proven_of(
+    vault: Vault, hosts: Collection[str] | None, skipped: Set[str] = frozenset()
+) -> Iterator[SigningKey]:
+    """Yield the entries of these hosts that have a valid proof of possession. None stands for all hosts.
+
+    The entries of the ``skipped`` keys are not read.
+    """
+    key_ids = (name for name in vault.list_level(paths.SIGNING) if len(name) == _KEY_ID_DIGITS)
+    entry_paths = (paths.signing_key(key_id) for key_id in key_ids if key_id not in skipped)
     for path, content in paging.read_each(vault, entry_paths, _PAGE_SIZE):
         key_id = _get_key_id(path)
         if (hosts is None or _read_claim(content, "host") in hosts) and _has_valid_proof(key_id, content):

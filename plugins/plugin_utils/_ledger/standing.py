@@ -8,7 +8,7 @@ certificate_standing.py answers for certificates and CAs, and freeze_standing.py
 because they need more rights on a vault server, and more imports.
 
 - All notes that this file reads are under ``freezes/``, which every duty with access to the archive may read. Only the
-  ``list_`` functions need the right to list it, which the auditor and the migrator have.
+  ``list_`` functions need the right to list it, which the auditor and the migrator always have.
 - A damaged ban or report counts against its subject, so an attacker cannot cancel one by damaging it.
 - A ban is permanent. For an owner or a host, the latest report is in effect.
 - A vault that refuses a read raises an error. That is never taken for good standing.

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Sequence
 
 from ...module_utils._formats import times
 from ...module_utils._formats.names import escape_controls
+from ...module_utils._protocol._people_keys import WORK_DIRECTORY
 from .._ansible import run_notes
 from .._ansible.managed_host import ManagedHost
 from .._archive import difference_texts
@@ -27,6 +28,8 @@ def list_warnings(host: ManagedHost, decisions: Sequence[ArchiveDecision]) -> li
     """Return a warning for each key of a former host in whose place this host archives one of its first keys."""
     to_seal = [decision for decision in decisions if decision.state == "seal"]  # in check mode, also future keys
     owners = {new.row["key"]: new.key_owner for new in to_seal if new.key_owner != host.name}
+    # No former host had a key in the working directory of a delivery.
+    owners = {location: owner for location, owner in owners.items() if WORK_DIRECTORY not in location}
     former_hosts = _find_former_hosts(host, set(owners.values())) if owners else set()
     if not former_hosts:
         return []

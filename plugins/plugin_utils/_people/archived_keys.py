@@ -2,8 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find the archived keys that belong to people, or seem to. The vault has no index by owner, so all records are read.
+"""Find the archived keys that belong to people, or seem to.
 
+The vault has no index by owner, so all records are read, except those of the keys that were generated for colleagues.
 A key belongs to a person's history if it is archived for their ID or one of their former owners, and for no other
 person's ID. A matching address alone selects nothing.
 """
@@ -25,6 +26,7 @@ from .._certificates import email_addresses, observed_certificates
 from .._ledger import archive_defects, certificate_standing, records, standing
 from .._ledger.entries.observed_keys import Certificate
 from .._ledger.owner_spellings import normalize
+from .._ledger.people import Concerned
 from .._ledger.person import DeliveredKey
 from .._vault.contract import Vault
 from .key_entries import KeyEntry
@@ -32,15 +34,15 @@ from .staff_list import Row
 
 
 class ArchivedKeys:
-    """All archived keys that a PKCS#12 file could hold for a person: no disk keys, and no age identities."""
+    """The archived keys that a PKCS#12 file could hold for some people: no disk keys, and no age identities."""
 
-    def __init__(self, vault: Vault, person_ids: Collection[str]) -> None:
+    def __init__(self, vault: Vault, concerned: Concerned, person_ids: Collection[str]) -> None:
         """Read the records. ``person_ids`` has the normalized IDs of all people."""
         self._vault = vault
         self._person_ids = frozenset(person_ids)
         self.revisions: dict[str, list[Record]] = {}
         self._key_ids_by_owner: dict[str, dict[str, str]] = {}
-        for record in records.iterate_all_valid(vault):
+        for record in records.iterate_all_valid(vault, concerned.list_colleagues_keys()):
             if locations.is_disk(record.place) or age_locations.get_file(record.place) != record.place:
                 continue
             self.revisions.setdefault(record.key_id, []).append(record)
@@ -48,7 +50,7 @@ class ArchivedKeys:
 
     @property
     def owners(self) -> Collection[str]:
-        """The normalized owners of all keys."""
+        """The normalized owners of the keys that were read."""
         return self._key_ids_by_owner.keys()
 
     def list_history(self, person_id: str, former_owners: Iterable[str]) -> dict[str, str]:

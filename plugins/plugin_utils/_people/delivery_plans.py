@@ -351,12 +351,20 @@ def drop_finished(person: Person, observed: Observed) -> Person:
     needed = {delivery.number for delivery, _key in latest}
     kept = []
     former_key_ids = list(person.former_key_ids)
+    expired_key_ids = list(person.expired_key_ids)
     for delivery in person.deliveries:
         if delivery.number in needed or delivery is person.deliveries[-1] or not _is_finished(delivery, observed):
             kept.append(delivery)
+        elif delivery.has_file and delivery.has_new_keys:
+            expired_key_ids += [key.key_id for key in delivery.keys]
         elif delivery.has_file:
             former_key_ids += [key.key_id for key in delivery.keys]
-    return replace(person, deliveries=tuple(kept), former_key_ids=tuple(dict.fromkeys(former_key_ids)))
+    return replace(
+        person,
+        deliveries=tuple(kept),
+        former_key_ids=tuple(dict.fromkeys(former_key_ids)),
+        expired_key_ids=tuple(expired_key_ids),
+    )
 
 
 def _is_finished(delivery: Delivery, observed: Observed) -> bool:

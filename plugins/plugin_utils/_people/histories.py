@@ -23,6 +23,7 @@ from ...module_utils._protocol import _people_keys as protocol
 from .._archive import certificate_addresses
 from .._ledger import delivered_certificates, destroyed_archives, freeze_standing, key_movements, records, standing
 from .._ledger.owner_spellings import normalize
+from .._ledger.people import Concerned
 from .._ledger.person import FOR_DEVICES, Cause, DeliveredKey, Delivery, Person, Stage
 from . import orders
 from .archived_keys import ArchivedKeys
@@ -85,7 +86,10 @@ class Histories:
 
     @cached_property
     def _archived(self) -> ArchivedKeys:
-        return ArchivedKeys(self.run.host.vault, {*self.run.people, *self.run.observed.people.by_id})
+        everyone = self.run.everyone
+        unfinished = [(person, delivery) for person, delivery in self.run.list_deliveries() if delivery.is_in_progress]
+        waiting = [person for person, delivery in unfinished if delivery.is_history]
+        return ArchivedKeys(self.run.host.vault, Concerned(waiting, everyone), everyone)
 
     def _choose_keys(self, person: Person) -> list[DeliveredKey]:
         keys = []

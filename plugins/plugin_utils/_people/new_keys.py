@@ -24,7 +24,7 @@ from ...module_utils._remedies import offer
 from .._ansible import validation
 from .._ansible.managed_host import Placement
 from .._ansible.outcomes import build_error_row
-from .._certificates import held_orders, observed_certificates
+from .._certificates import delivered_keys, held_orders, observed_certificates
 from .._declaration import declared_keys
 from .._items import declarations
 from .._ledger import certificates_in_use, delivered_certificates, holders, location_notes
@@ -245,7 +245,8 @@ def _build_parcel(
                 key=item["key"], key_id=key_id, usage=usage, certificate=item["certificate"], more_certificates=more
             )
         )
-    return Parcel(job.person.normalized_id, replace(job.delivery, keys=tuple(delivered)), packed)
+    keys = delivered_keys.add_issuers(run.host.vault, delivered)
+    return Parcel(job.person.normalized_id, replace(job.delivery, keys=keys), packed)
 
 
 def _select_own_keys(run: PeopleRun, parcels: Sequence[Parcel]) -> list[Parcel]:

@@ -68,6 +68,11 @@ class PeopleRun:
     def __post_init__(self) -> None:
         self.people = {person_id: planned.before for person_id, planned in self.plan.people.items()}
 
+    @property
+    def everyone(self) -> dict[str, Person]:
+        """The latest state of all people, also of those outside the plan, by normalized ID."""
+        return {**self.observed.people.by_id, **self.people}
+
     def save(self, people: Iterable[Person]) -> None:
         """Store the states that have changed, except in check mode. Each must derive from that in ``people``."""
         changed = [person for person in people if person != self.people[person.normalized_id]]

@@ -63,7 +63,7 @@ class Observed:
         other_stations: The hosts in service, apart from this one. Their deliveries are left to their own runs.
         expected: By location, the archived keys that the vault expects on the station.
         origins: By the ID of each key in a working directory, the hosts and locations at which it was proven.
-        owners_with_keys: The normalized owners of archived keys. It is complete only if the list has new rows.
+        owners_with_keys: The normalized owners of archived keys. It is complete only for new and changed rows.
         adoptable: By normalized ID, the keys that a person already has, and that may count as current.
         facts: The issuers of the keys, and the defects of their archives.
         signing_certificates: Those that a CA has issued for archived keys.

@@ -19,6 +19,7 @@ from .._incidents.owner_keys import KnownKeys
 from .._incidents.remaining_copies import Copy
 from .._ledger import standing, unexpired_certificates
 from .._ledger.entries import bans, departures
+from .._ledger.people import Concerned
 from .._ledger.person import CESSATION, KEY_COMPROMISE, Cause, Person, Revocation
 from . import summary
 from .own_keys import SelectedKeys
@@ -85,7 +86,7 @@ def _record_departures(run: PeopleRun) -> None:
     if not leavers:
         return
     unfinished = set(departures.list_unfinished(run.host.vault))
-    known = None
+    to_record = []
     for person in (run.people[leaver.normalized_id] for leaver in leavers):
         is_new = person.normalized_id not in run.observed.people.departed
         is_selected = any(revocation.digest for revocation in person.revocations)
@@ -97,10 +98,16 @@ def _record_departures(run: PeopleRun) -> None:
         if is_new:
             run.record_event("Left", [person.id])
         if not run.host.check_mode:
-            known = known or KnownKeys(run.host.vault, run.host.all_names)
-            _record_departure(run, person, known)
+            to_record.append(person)
         elif any(key.not_after > run.observed.timestamp for _delivery, key in person.find_taken().values()):
             run.record_event(summary.REVOKED, [person.id])
+    if not to_record:
+        return
+
+    stored = {person_id: person for person_id, person in run.everyone.items() if person.revision}
+    known = KnownKeys(run.host.vault, run.host.all_names, Concerned(to_record, stored))
+    for person in to_record:
+        _record_departure(run, person, known)
 
 
 def _is_in_work_directory(run: PeopleRun, copy: Copy, known: KnownKeys) -> bool:

@@ -20,14 +20,12 @@ those tasks, and calls this again with their results. The vault has all the stat
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 from typing import Any, TypedDict
 
 from ...module_utils._algorithms import SIGNING
 from ...module_utils._errors import BannedRefused, OptionError
-from ...module_utils._formats import canonical, times
+from ...module_utils._formats import times
 from ...module_utils._formats.names import join_first
 from ...module_utils._keys.identity import key_id_of_certificate
 from ...module_utils._protocol import _people_keys as protocol
@@ -38,15 +36,10 @@ from ...module_utils._remedies import offer
 from ...module_utils._statements.codec import check_reason
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import FailureValues
-from .._ansible.host_reply import explain_malformed_reply
 from .._certificates import due_dates
-from .._incidents.owner_keys import KnownKeys
-from .._ledger import certificates_in_use, holders, location_notes, standing
-from .._ledger import people as ledger_people
-from .._ledger.key_evidence import KeyEvidence
+from .._ledger import certificates_in_use, standing
 from .._ledger.owner_spellings import normalize
-from .._ledger.people import People
-from .._ledger.person import FOR_DEVICES, Cause
+from .._ledger.person import Cause
 from .._log import event_log, known_heads
 from .._operations import archiving
 from .._people import (
@@ -58,8 +51,8 @@ from .._people import (
     histories,
     key_entries,
     leftovers,
+    observation,
     orders,
-    own_keys,
     plans,
     profiles,
     revoking,
@@ -70,25 +63,12 @@ from .._people import (
     unfit_keys,
     waiting_table,
 )
-from .._people.archived_keys import ArchivedKeys
 from .._people.obstacles import Obstacles
 from .._people.people_run import PeopleRun, Settings
-from .._people.plan_inputs import Observed, Wanted
-from .._people.staff_list import Row, StaffList
+from .._people.plan_inputs import Wanted
+from .._people.staff_list import StaffList
 
 _Task = ControllerTask[protocol.Options]
-_STATION_FIELDS = {
-    "time": str,
-    "directory": str,
-    "work_directory": str,
-    "work": dict,
-    "waiting": list,
-    "certificates": dict,
-    "refusals": dict,
-    "delivered": dict,
-    "tables": dict,
-}
-_WORK_FIELDS = {"keys": dict, "digest": str, "is_released": bool}
 _MAX_NAMED_PEOPLE = 10
 
 
@@ -128,7 +108,8 @@ class PeopleValues(TypedDict):
 
 def run(task: _Task) -> TaskResult:
     """Carry out as much as is possible without further tasks, and return the summary and what the role must do."""
-    people_run = _prepare(task)  # 1
+    notes = observation.PeopleNotes(task.vault, task.host, is_first=task.params["previous"] is None)
+    people_run = _prepare(task, notes)  # 1
     if task.params["previous"] is None:
         _warn_of_repeated_orders(people_run)
     histories.read_results(people_run, task.params["history_results"] or ())
@@ -136,11 +117,13 @@ def run(task: _Task) -> TaskResult:
 
     if not task.check_mode and deliveries.has_released_earlier_file(people_run):
         first_pass = people_run
-        people_run = _prepare(task)
+        people_run = _prepare(task, notes)
         people_run.progress = first_pass.progress
         people_run.warnings += first_pass.warnings
         people_run.changed = True
         requests = _carry_out(people_run, task)
+    if any(requests.values()):
+        notes.keep()
     return _report(people_run, requests)
 
 
@@ -150,8 +133,7 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> Requests:
     _report_plan(people_run)
     standing_changes.apply(people_run)  # 2
     unfit_keys.respond(people_run)
-    everyone = {**people_run.observed.people.by_id, **people_run.people}
-    certificates_in_use.DeliveredCas(task.vault, task.check_mode).include_people(everyone.values())
+    certificates_in_use.DeliveredCas(task.vault, task.check_mode).include_people(people_run.everyone.values())
 
     requests = Requests(needs_roots=False, to_certify=[], to_revoke=None, to_recover=[])
     obstacles = Obstacles()
@@ -196,9 +178,10 @@ def _deliver(people_run: PeopleRun, task: _Task, requests: Requests) -> None:
         requests["to_recover"] = to_recover
 
 
-def _prepare(task: _Task) -> PeopleRun:
+def _prepare(task: _Task, notes: observation.PeopleNotes) -> PeopleRun:
     """Validate the options, read all that the plan needs, and return the run before its first change."""
     params = task.params
+    host = task.describe_host()
     names = _read_orders(params)
     before = due_dates.read_before(params["before"]) if params["before"] else None
     obstacles = Obstacles()
@@ -210,14 +193,14 @@ def _prepare(task: _Task) -> PeopleRun:
     settings, warnings = _read_settings(task, obstacles)
     warnings += staff.warnings
 
-    people = ledger_people.read(task.vault, [row.normalized_id for row in staff.rows])
+    people = notes.read_people([row.normalized_id for row in staff.rows])
     if obstacles.errors and not people.by_id:
         raise obstacles.errors[0]
     inspected = None
     with obstacles:
         standing.require_in_service(task.vault, task.host)
-        inspected = _inspect_station(task, people)  # the first call also compares the vault with the station's receipts
-    station = inspected or _build_empty_station()
+        # The first call also compares the vault with the station's receipts.
+        inspected = observation.inspect_station(host, people)
     _require_current_vault(task)
     with obstacles:
         _require_safe_delivery(task, settings)
@@ -238,27 +221,15 @@ def _prepare(task: _Task) -> PeopleRun:
         variants={name: entry.variants for name, entry in settings.entries.items()},
         login_entries=frozenset(name for name, entry in settings.entries.items() if entry.is_for_login),
     )
-    expected = location_notes.find_expected(task.vault, task.host) if inspected else {}
-    observed = Observed(
-        now,
-        task.host,
-        station,
-        people,
-        task.hosts,
-        _find_other_stations(task, people),
-        expected,
-        _find_origins(task, station, expected),
-        earlier_keys=_find_earlier_keys(task, wanted, people, warnings),
-        forgotten_keys=forgotten_keys.find(task.vault, station, people, staff.rows),
-        is_station_known=inspected is not None,
-    )
-    observed = _add_archived_keys(task, observed, wanted, settings, warnings)
-    observed = unfit_keys.add_facts(task.describe_host(), settings, observed)
+    observed = observation.observe(host, now, inspected, people, wanted, warnings)
+    adoptable = list(settings.entries.values()) if params["keep_valid"] else []
+    observed = observation.add_archived_keys(host, observed, wanted, adoptable, warnings)
+    observed = unfit_keys.add_facts(host, settings, observed)
 
     progress = params["previous"] or protocol.Progress(events={}, problems={}, instructions=[])
     send = partial(task.send, key_owner=task.host)
     plan = plans.plan(wanted, observed)
-    people_run = PeopleRun(task.describe_host(), send, settings, wanted, observed, plan, progress, warnings=warnings)
+    people_run = PeopleRun(host, send, settings, wanted, observed, plan, progress, warnings=warnings)
     obstacles.report(people_run)
     return people_run
 
@@ -324,61 +295,6 @@ def _require_safe_delivery(task: _Task, settings: Settings) -> None:
         raise BannedRefused(f"keyops_people_passwords_to: this certificate's key is banned as compromised; {remedy}")
 
 
-def _inspect_station(task: _Task, people: People) -> protocol.Station:
-    request = protocol.InspectRequest(waiting=[], inherited=[])
-    for person in people.by_id.values():
-        for delivery in person.deliveries:
-            if delivery.is_in_progress:
-                continue
-            if delivery.station == task.host:
-                request["waiting"] += delivery.waiting
-            elif delivery.station not in task.hosts:
-                request["inherited"] += delivery.waiting
-    station = task.call(protocol.INSPECT, request).relay
-    with explain_malformed_reply("its files"):
-        canonical.check_fields(station, _STATION_FIELDS, "the reply")
-        times.parse(station["time"])
-        for work in station["work"].values():
-            canonical.check_fields(work, _WORK_FIELDS, "a working directory")
-            for key_id in filter(None, work["keys"].values()):
-                canonical.check_digest(str(key_id))
-        canonical.check_fields(station["delivered"], dict.fromkeys(station["delivered"], str), "the delivered keys")
-        for key_id in station["delivered"]:
-            canonical.check_digest(key_id)
-    return station
-
-
-def _build_empty_station() -> protocol.Station:
-    now = times.format_time(times.now())
-    return protocol.Station(
-        time=now,
-        directory="",
-        work_directory="",
-        work={},
-        waiting=[],
-        certificates={},
-        refusals={},
-        delivered={},
-        tables={},
-    )
-
-
-def _find_earlier_keys(task: _Task, wanted: Wanted, people: People, warnings: list[str]) -> dict[str, set[str]]:
-    """Return, for each person whose lost device is newly reported, their keys from outside their files."""
-    rows = {row.normalized_id: row for row in wanted.staff.rows}
-    known = None
-    earlier = {}
-    for person_id, kind in wanted.orders.items():
-        person = people.by_id.get(person_id)
-        if kind is not Cause.LOST_DEVICE or (person and orders.find_repeated(person, kind, wanted.reason, times.now())):
-            continue
-        known = known or KnownKeys(task.vault, task.describe_host().all_names)
-        source = rows.get(person_id) or people.by_id[person_id]
-        earlier[person_id], spared = own_keys.select_earlier(known, source.id, source.former_owners)
-        warnings += spared
-    return earlier
-
-
 def _warn_of_repeated_orders(people_run: PeopleRun) -> None:
     for person_id, kind in people_run.wanted.orders.items():
         person = people_run.observed.people.by_id.get(person_id)
@@ -386,68 +302,6 @@ def _warn_of_repeated_orders(people_run: PeopleRun) -> None:
         if warning:
             people_run.warnings.append(warning)
             people_run.progress["instructions"].append(warning)
-
-
-def _find_origins(
-    task: _Task, station: protocol.Station, expected: Mapping[str, str]
-) -> dict[str, set[tuple[str, str]]]:
-    """Return where each key was proven that is in a working directory, or is expected in one."""
-    key_ids = {key_id for location, key_id in expected.items() if location.startswith(station["work_directory"])}
-    for work in station["work"].values():
-        key_ids.update(filter(None, work["keys"].values()))
-    return holders.find_origins(KeyEvidence(task.vault, key_ids))
-
-
-def _find_other_stations(task: _Task, people: People) -> set[str]:
-    stations = {person.station for person in people.by_id.values()}
-    for person in people.by_id.values():
-        stations.update(delivery.station for delivery in person.deliveries)
-    others = stations.intersection(task.hosts) - {task.host}
-    return others - standing.find_out_of_service(task.vault, others)
-
-
-def _add_archived_keys(
-    task: _Task, observed: Observed, wanted: Wanted, settings: Settings, warnings: list[str]
-) -> Observed:
-    """Add the keys that new and changed rows already have.
-
-    For these rows, and for people who get a new device, warn of the keys that only have their address.
-    """
-    rows = wanted.staff.rows
-    rows_to_compare = []
-    new_rows = []
-    for row in rows:
-        person = observed.people.by_id.get(row.normalized_id)
-        is_known = person and (person.addresses, person.former_owners) == (row.addresses, row.former_owners)
-        if not is_known:
-            new_rows.append(row)
-        if not is_known or wanted.orders.get(row.normalized_id) in FOR_DEVICES:
-            rows_to_compare.append(row)
-    if not rows_to_compare:
-        return observed
-
-    archived = ArchivedKeys(task.vault, {*observed.people.by_id, *(row.normalized_id for row in rows)})
-    warnings += _warn_of_other_owners(archived, rows_to_compare)
-    if not new_rows:
-        return observed
-
-    adoptable = {}
-    if task.params["keep_valid"]:
-        entries = list(settings.entries.values())
-        adoptable = {row.normalized_id: archived.find_adoptable(row, entries, observed.now) for row in new_rows}
-    return replace(observed, owners_with_keys=archived.owners, adoptable=adoptable)
-
-
-def _warn_of_other_owners(archived: ArchivedKeys, rows: Sequence[Row]) -> list[str]:
-    """Return a warning if keys with the addresses of these rows are archived for other owners."""
-    matches = [f"{row.id} ({', '.join(owners)})" for row in rows if (owners := archived.list_other_owners(row))]
-    if not matches:
-        return []
-    return [
-        "keys with the addresses of these people are archived for other owners, so a new device does not get them: "
-        f"{join_first(matches, _MAX_NAMED_PEOPLE)}. If an owner is that very person, add it to their column "
-        "former_owners. A device that is already served then needs an order with another keyops_reason"
-    ]
 
 
 def _report_plan(people_run: PeopleRun) -> None:

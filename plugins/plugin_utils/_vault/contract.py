@@ -25,6 +25,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import cached_property
+from itertools import groupby
 from types import TracebackType
 
 from ...module_utils import _sync_points
@@ -35,12 +36,13 @@ from .read_cache import ReadCache
 #: A top-level prefix and one to four segments. Without dots or upper case, a name means the same in every backend.
 _PATH = re.compile(r"[a-z]{1,32}(?:/[0-9a-z]{1,64}){1,4}")
 _PREFIX = re.compile(r"[a-z]{1,32}/(?:[0-9a-z]{1,64}/){0,3}")
+_SEGMENT = re.compile(r"[0-9a-z]{1,64}")
 
 #: The maximum size of an object in bytes. In Base64, it still fits one entry of a Raft log with the usual limit of
 #: 1 MiB, so any vault can be migrated to any backend.
 CONTENT_LIMIT = 700_000
 
-#: The number of names per page in the search for invalid names.
+#: The number of names per page of a listing that the caller does not page itself.
 _PAGE_SIZE = 1000
 
 #: With more paths, the single questions keep all connections busy, and answers could expire before they are used.
@@ -61,7 +63,7 @@ class Vault(ABC):
 
     address = ""
     #: Whether each operation waits for the network, so that ``prefetch`` saves time.
-    _is_remote = False
+    is_remote = False
     _cache: ReadCache | None = None
 
     @cached_property
@@ -116,7 +118,7 @@ class Vault(ABC):
         Args:
             series: For each numbered series, the path of a number. Its first object that is not cached is read.
         """
-        if not (self._cache and self._is_remote):
+        if not (self._cache and self.is_remote):
             return
         wanted = [*paths, *map(self._cache.find_next, series)]
         if len(wanted) <= _MAX_PREFETCHED:
@@ -131,8 +133,7 @@ class Vault(ABC):
             after: The last path of the previous page, or an empty string. Only greater paths are returned.
             limit: The maximum number of paths, or None for all.
         """
-        if not _PREFIX.fullmatch(prefix):
-            raise ObjectNameError(f"{prefix[:200]!r} is not a valid vault object prefix")
+        _validate_prefix(prefix)
         if after:
             _validate_paths([after])
 
@@ -146,6 +147,24 @@ class Vault(ABC):
         if self._cache:
             self._cache.note_listed(names)
         return names[:limit]
+
+    def list_level(self, prefix: str) -> Iterator[str]:
+        """Yield, sorted and once each, the segments that follow a prefix in any name, such as the key IDs of records.
+
+        Unlike ``list``, this costs a server no request for each of them.
+        """
+        _validate_prefix(prefix)
+        if self._cache:
+            self._cache.forget_missing(prefix)
+        segments = (name.partition("/")[0] for name in self._list_level(prefix))
+        return (segment for segment, _repeated in groupby(filter(_SEGMENT.fullmatch, segments)))
+
+    def _list_level(self, prefix: str) -> Iterator[str]:
+        """Yield the sorted names below a prefix, without that prefix. A backend may cut each after its first slash."""
+        cursor = ""
+        while page := self._list(prefix, cursor, _PAGE_SIZE):
+            yield from (path.removeprefix(prefix) for path in page)
+            cursor = page[-1]
 
     def list_invalid_names(self, prefix: str, limit: int = 100) -> Paths:
         """Return up to ``limit`` entries under a prefix whose names are not valid object paths, for reporting only."""
@@ -264,6 +283,11 @@ class Vault(ABC):
     @abstractmethod
     def _destroy(self, paths: Paths) -> None:
         """Destroy the contents of the given objects, and keep their names taken."""
+
+
+def _validate_prefix(prefix: str) -> None:
+    if not _PREFIX.fullmatch(prefix):
+        raise ObjectNameError(f"{prefix[:200]!r} is not a valid vault object prefix")
 
 
 def _validate_paths(paths: Iterable[str]) -> Paths:

@@ -104,6 +104,11 @@ class NamedVault(Vault):
         with rename_option_in_errors(self.name, always=True):
             return self._vault.list(prefix, after, limit)
 
+    def _list_level(self, prefix: str) -> Iterator[str]:
+        """Yield the wrapped vault's names directly below a prefix."""
+        with rename_option_in_errors(self.name, always=True):
+            yield from self._vault.list_level(prefix)
+
     def list_invalid_names(self, prefix: str, limit: int = 100) -> Paths:
         """Return up to ``limit`` entries under a prefix whose names are not valid object paths."""
         with rename_option_in_errors(self.name, always=True):

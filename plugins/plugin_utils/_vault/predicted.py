@@ -6,7 +6,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import heapq
+from collections.abc import Iterator, Mapping
 
 from ...module_utils._errors import VaultForbidden
 from .contract import Paths, Vault
@@ -63,6 +64,11 @@ class PredictedVault(Vault):
         predicted = {path for path in self._objects if path.startswith(prefix) and path > after}
         stored = self._vault.list(prefix, after, limit)
         return sorted(predicted.union(stored))[:limit]
+
+    def _list_level(self, prefix: str) -> Iterator[str]:
+        """Yield the stored and the simulated names below a prefix."""
+        predicted = [path.removeprefix(prefix) for path in self._objects if path.startswith(prefix)]
+        return heapq.merge(self._vault.list_level(prefix), sorted(predicted))
 
     def _destroy(self, paths: Paths) -> None:
         """Simulate a destruction for check mode: hide the contents of the objects. Their paths are still listed."""

@@ -94,6 +94,10 @@ class ReadCache:
         for path in paths:
             self._recent.pop(path, None)
 
+    def forget_missing(self, prefix: str) -> None:
+        """Do the same for everything below a prefix that is about to be listed."""
+        self.note_listed([path for path in self._recent if path.startswith(prefix)])
+
     def clear(self) -> None:
         """Forget everything."""
         self._permanent.clear()

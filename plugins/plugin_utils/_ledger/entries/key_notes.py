@@ -209,9 +209,9 @@ class CertificateIndex:
         return names
 
 
-def iterate_certificates(vault: Vault) -> Iterator[KnownCertificate]:
-    """Yield every stored certificate, once for each host on which it was observed."""
-    return _read_certificate_notes(vault, paging.walk_paths(vault, paths.KNOWN_CERTIFICATES))
+def iterate_certificates(vault: Vault, skipped: Iterable[str] = ()) -> Iterator[KnownCertificate]:
+    """Yield every stored certificate, once for each host on which it was observed, except the ``skipped`` keys'."""
+    return _read_certificate_notes(vault, notes.walk_key_paths(vault, paths.KNOWN_CERTIFICATES, skipped))
 
 
 def _read_certificate_notes(vault: Vault, note_paths: Iterable[str]) -> Iterator[KnownCertificate]:

@@ -14,6 +14,7 @@ from ..._vault import paging
 from ..._vault.contract import Vault
 
 _PAGE_SIZE = 1000
+_KEY_DIGITS = 24
 
 
 def dump(version: str, **members: str) -> bytes:
@@ -42,6 +43,12 @@ def read(vault: Vault, paths: Iterable[str], version: str, members: Iterable[str
         note = load(content, version, members)
         if note:
             yield note
+
+
+def walk_key_paths(vault: Vault, prefix: str, skipped: Iterable[str]) -> Iterator[str]:
+    """Yield the paths of notes whose names begin with a part of a key ID, except those of the ``skipped`` keys."""
+    starts = {prefix + key_id[:_KEY_DIGITS] for key_id in skipped}
+    return (path for path in paging.walk_paths(vault, prefix) if path[: len(prefix) + _KEY_DIGITS] not in starts)
 
 
 def hash_host(host: str) -> str:

@@ -16,7 +16,7 @@ from functools import partial
 
 from ....module_utils._formats import paths
 from ....module_utils._stores.location import build_successor_name
-from ..._vault import numbered, paging
+from ..._vault import numbered
 from ..._vault.contract import Vault
 from .. import standing
 from . import notes
@@ -89,9 +89,9 @@ def read_owners(vault: Vault, host: str, key_ids: Iterable[str]) -> dict[str, st
     return owners
 
 
-def read_all(vault: Vault) -> Iterable[Ownership]:
-    """Yield all notes. Those of a key on one host come oldest first."""
-    for note in notes.read(vault, paging.walk_paths(vault, paths.KEY_OWNERS), _FORMAT, _MEMBERS):
+def read_all(vault: Vault, skipped: Iterable[str] = ()) -> Iterable[Ownership]:
+    """Yield the notes of all keys but the ``skipped`` ones. Those of a key on one host come oldest first."""
+    for note in notes.read(vault, notes.walk_key_paths(vault, paths.KEY_OWNERS, skipped), _FORMAT, _MEMBERS):
         yield Ownership(note["key_id"], note["host"], note["key"], note["key_owner"], note["created"])
 
 

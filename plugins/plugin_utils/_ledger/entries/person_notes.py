@@ -22,14 +22,15 @@ from ....module_utils._formats import canonical, paths, times
 from ....module_utils._remedies import offer
 from ..._vault import paging
 from ..._vault.contract import Vault
-from ..person import Delivery, Order, Person, Revocation
+from ..person import DeliveredKey, Delivery, Order, Person, Revocation
 from . import notes, person_names
 
 _FORMAT = "keyops-person/2"
 _FORMAT_V1 = "keyops-person/1"
 #: The members that version 1 lacks, which get their defaults; and those that only it has, which are ignored.
 _ADDED_MEMBERS: Mapping[type, set[str]] = {
-    Person: {"forgotten_key_ids", "trusted_from", "written_addresses", "upn"},
+    DeliveredKey: {"issuer_id"},
+    Person: {"expired_key_ids", "forgotten_key_ids", "trusted_from", "written_addresses", "upn"},
     Order: {"first_delivery"},
     Delivery: {"fingerprints", "abandoned", "page_key_id", "further_files", "written_addresses", "upn"},
 }
@@ -39,10 +40,13 @@ _NUMBER_DIGITS = 12
 _PAGE_SIZE = 500
 
 
-def read_all(vault: Vault) -> tuple[dict[str, Person], list[str]]:
+def read_all(vault: Vault, known: dict[str, bytes] | None = None) -> tuple[dict[str, Person], list[str]]:
     """Return all people by ``Person.normalized_id``, and the paths of the damaged notes that were skipped.
 
     The credential must be allowed to list ``signing/``, as the archiver's and the auditor's are.
+
+    Args:
+        known: By path, the notes that need not be read again, since no note changes. The others are added to it.
     """
     ends: dict[str, int] = {}
     for path in paging.walk_paths(vault, paths.PEOPLE):
@@ -53,10 +57,11 @@ def read_all(vault: Vault) -> tuple[dict[str, Person], list[str]]:
 
     people = {}
     damaged = []
+    contents = {} if known is None else known
     unread = dict(ends)
     while unread:
         names_by_path = {paths.person(name, number): name for name, number in unread.items()}
-        contents = dict(paging.read_each(vault, names_by_path, _PAGE_SIZE))
+        contents.update(paging.read_each(vault, names_by_path.keys() - contents.keys(), _PAGE_SIZE))
         for path, name in names_by_path.items():
             number = unread.pop(name)
             person = parse(contents.get(path, b""))

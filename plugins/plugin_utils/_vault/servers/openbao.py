@@ -24,13 +24,14 @@ import json
 import re
 import secrets
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager
 from typing import Any
 
 from ....module_utils._errors import ArchiveExpires, NotAVault, VaultError, VaultForbidden, VaultReadOnly
 from ..contract import Paths, Vault
 from . import server_expiry, token_cache, turns
+from .rare_objects import RareObjects
 from .server import Server
 from .server_connection import ServerResponse
 from .server_listing import Listing
@@ -45,7 +46,7 @@ _STALL_TIMEOUT = 3.0
 class OpenBaoVault(Vault):
     """A vault in the KV engine that the options name, accessed with the credential in the options."""
 
-    _is_remote = True
+    is_remote = True
 
     def __init__(self, options: ServerOptions, writable: bool = True) -> None:
         """Prepare a client for a vault on an OpenBao or HashiCorp Vault server. It connects at the first operation.
@@ -55,6 +56,7 @@ class OpenBaoVault(Vault):
         """
         self._server = Server(options)
         self._listing = Listing(self._server, self._fetch_names)
+        self._rare = RareObjects(self._listing.read_level)
         self._mount = options.mount
         self._writable = writable
         self._engine_is_checked = False
@@ -233,7 +235,7 @@ class OpenBaoVault(Vault):
             return path
 
         self._check_engine()
-        outcomes = self._server.map_concurrently(confirm_path, paths)
+        outcomes = self._server.map_concurrently(confirm_path, self._rare.drop_missing(paths))
         return frozenset(path for path in outcomes if path)
 
     def _read_metadata(self, path: str) -> ServerResponse:
@@ -255,13 +257,18 @@ class OpenBaoVault(Vault):
             return path, _decode_content(secret)
 
         self._check_engine()
-        outcomes = self._server.map_concurrently(read_object, paths)
+        outcomes = self._server.map_concurrently(read_object, self._rare.drop_missing(paths))
         return {path: content for path, content in outcomes if content is not None}
 
     def _list(self, prefix: str, after: str, limit: int | None) -> Paths:
         """Return up to ``limit`` sorted paths below a prefix that are greater than ``after``."""
         self._check_engine()
         return self._listing.read_page(prefix, after, limit)
+
+    def _list_level(self, prefix: str) -> Iterator[str]:
+        """Yield the sorted names directly below a prefix."""
+        self._check_engine()
+        return self._listing.read_level(prefix)
 
     def _fetch_names(self, prefix: str, query: Mapping[str, object]) -> Paths:
         """Send one LIST request, and return the names directly below the prefix."""

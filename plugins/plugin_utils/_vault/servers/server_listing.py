@@ -63,6 +63,14 @@ class Listing:
             self._unfinished[prefix] = (page, traversal)
         return page
 
+    def read_level(self, prefix: str) -> Iterator[str]:
+        """Yield the sorted names directly below a prefix, and fetch them only as needed."""
+        names = self._list_names(prefix, "")
+        yield from names
+        while len(names) >= _PAGE_SIZE and self._server.get_product().paginates:
+            names = self._list_names(prefix, names[-1])
+            yield from names
+
     def invalidate(self, created_paths: Iterable[str]) -> None:
         """Discard the cached state of paginated listings whose prefix contains one of these newly created paths."""
         stale_prefixes = set()

@@ -71,14 +71,14 @@ class Transport(Protocol):
 def prepare_tls(options: ServerOptions) -> SharedContext:
     """Return the TLS settings for all of a client's transports."""
     verify = options.verify
-    if verify is True and _is_remote(options):
+    if verify is True and is_remote(options):
         verify = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE") or True
     return SharedContext(verify, options.certificate)
 
 
 def create(options: ServerOptions, url: str, tls: SharedContext) -> Transport:
     """Return the transport for a node's URL. A server on the loopback interface never uses a proxy."""
-    if not _is_remote(options):
+    if not is_remote(options):
         return DirectTransport(url, tls)
     proxies = _find_proxies(url)
     login = requests.utils.get_netrc_auth(options.url)
@@ -205,5 +205,5 @@ def _find_proxies(url: str) -> dict[str, str]:
         raise requests.exceptions.InvalidURL(url) from error
 
 
-def _is_remote(options: ServerOptions) -> bool:
+def is_remote(options: ServerOptions) -> bool:
     return not is_loopback(urlsplit(options.url).hostname or "")

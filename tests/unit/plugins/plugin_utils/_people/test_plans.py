@@ -655,8 +655,10 @@ def test_note_of_version_1_is_read_with_exactly_its_own_members(company, vault):
     for delivery in note["person"]["deliveries"]:
         del delivery["fingerprints"], delivery["abandoned"]
         del delivery["written_addresses"], delivery["upn"], delivery["page_key_id"], delivery["further_files"]
+        for key in delivery["keys"]:
+            del key["issuer_id"]
     del note["person"]["written_addresses"], note["person"]["upn"]
-    del note["person"]["forgotten_key_ids"], note["person"]["trusted_from"]
+    del note["person"]["forgotten_key_ids"], note["person"]["trusted_from"], note["person"]["expired_key_ids"]
     del note["person"]["orders"][0]["first_delivery"]
     note["person"]["revocations"][0]["waits"] = True
     deliveries = tuple(replace(delivery, fingerprints=()) for delivery in anna.deliveries)

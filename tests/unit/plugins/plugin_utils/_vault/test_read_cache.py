@@ -153,7 +153,7 @@ def test_no_duty_may_destroy_what_is_remembered():
 
 
 def test_prefetched_answers_last_only_until_the_next_write(vault, other, queries):
-    vault._is_remote = True
+    vault.is_remote = True
     vault.read([RECORD])
     vault.prefetch([BAN], series=["records/1/{}".format])
     queries.clear()
@@ -167,6 +167,6 @@ def test_prefetched_answers_last_only_until_the_next_write(vault, other, queries
 
 @pytest.mark.parametrize(("is_remote", "count"), [(False, 1), (True, 100)])
 def test_nothing_is_prefetched_where_that_saves_no_time(vault, queries, is_remote, count):
-    vault._is_remote = is_remote
+    vault.is_remote = is_remote
     vault.prefetch(f"signing/{number}" for number in range(count))
     assert not queries

@@ -1,0 +1,70 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Limit the requests to a vault server that one more person adds to each run, with each duty's own policy."""
+
+from unittest import mock
+
+import pytest
+from issuers.authorities import authority
+from plays.counted_fleet import CountedFleet
+from plays.firm import Firm
+from simulation.player.runs import Run
+from vaults import openbao_duties
+from vaults.openbao_cluster import Cluster
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import read_cache
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
+
+#: Enough people that every question for all their keys takes a listing.
+GROUP = 34
+LIMITS = {"nothing to do": 1.5, "one joiner": 1.5, "one leaver": 1.5, "one lost device": 1.5, "status": 9}
+
+pytestmark = pytest.mark.system
+
+
+class Station:
+    def __init__(self, directory, server):
+        self.fleet = CountedFleet(directory, 1)
+        del self.fleet.hosts["ca"]
+        self.firm = Firm(directory / "host0", authority(directory / "mail-ca", days=900).folder)
+        self.fleet.hosts["host0"].update(self.firm.variables)
+        logins = {duty: {"token": server.log_in(duty)["token"]} for duty in ("archiver", "restorer", "auditor")}
+        self.fleet.shared["keyops_vault"] = {**server.log_in("archiver"), "logins": logins}
+        self.fleet.shared["keyops_letters_dir"] = str(directory / "letters")
+
+    def count(self, playbook="people", **variables):
+        """Return a run's requests, without the searches of the log, which depend on the number of events."""
+        with mock.patch.object(Server, "_send", autospec=True, side_effect=Server._send) as send:
+            outcome = self.fleet.measure(Run(playbook, variables)).outcome
+        assert outcome.succeeded, outcome.message
+        return sum("/events/" not in call.args[2] for call in send.call_args_list)
+
+    def count_events(self):
+        self.firm.take_files()
+        self.count()
+        counts = {name: self.count(**variables) for name, variables in self.firm.iterate_events()}
+        return {**counts, "status": self.count("status")}
+
+
+@pytest.fixture
+def station(tmp_path, monkeypatch):
+    monkeypatch.setattr(read_cache, "MAX_AGE", 3600)  # the counts must not depend on the machine's load
+    with Cluster(tmp_path / "cluster", 1) as cluster:
+        created = Station(tmp_path / "fleet", openbao_duties.Server(cluster, []))
+        created.firm.hire(GROUP)
+        assert 0 < created.count() <= 57 * GROUP
+        yield created
+
+
+def test_one_more_person_adds_few_requests(station):
+    station.count_events()  # the first departure and the first loss add costs of their own
+    few = station.count_events()
+    station.firm.hire(GROUP)
+    station.count()
+
+    many = station.count_events()
+
+    added = {name: (many[name] - few[name]) / GROUP for name in LIMITS}
+    assert all(0 < added[name] <= limit for name, limit in LIMITS.items()), added
