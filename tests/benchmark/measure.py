@@ -14,7 +14,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import resource
 import shutil
 import subprocess
 import sys
@@ -72,11 +71,15 @@ LOOP = Side(
 
 @dataclass(frozen=True)
 class Played:
-    """A successful play: its wall time, the CPU time of ansible-playbook and its children, and its output."""
+    """A successful play: its wall time, the CPU time of ansible-playbook and its children, and its output.
+
+    ``megabytes`` is the peak resident memory of the largest of those processes.
+    """
 
     seconds: float
     cpu: float
     output: str
+    megabytes: float
 
 
 def play(
@@ -112,21 +115,18 @@ def play(
     ]
     # A file, not a pipe: the process that keeps the connection open would keep the pipe open too.
     with (FOLDER / "play.log").open("w+") as log:
-        start, before = time.perf_counter(), _read_cpu()
-        code = subprocess.call(
+        start = time.perf_counter()
+        process = subprocess.Popen(
             command, env=side.environment, cwd=CHECKOUT, stdin=subprocess.DEVNULL, stdout=log, stderr=log
         )
-        seconds, cpu = time.perf_counter() - start, _read_cpu() - before
+        _pid, status, usage = os.wait4(process.pid, 0)
+        code = process.returncode = os.waitstatus_to_exitcode(status)
+        seconds = time.perf_counter() - start
         log.seek(0)
         output = log.read()
     if code or not _did(output, changed):
         sys.exit(f"...{output[-4000:]}\n{playbook} exited with {code}; changes that were expected: {changed}")
-    return Played(seconds, cpu, output)
-
-
-def _read_cpu() -> float:
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
+    return Played(seconds, usage.ru_utime + usage.ru_stime, output, usage.ru_maxrss * 1024 / 1e6)
 
 
 def _did(output: str, changed: bool | None) -> bool:

@@ -89,6 +89,19 @@ def test_lists_folders_in_folders_page_by_page(vault: Vault, monkeypatch: pytest
         assert listed == paths
     assert vault.list("shares/") == paths
     assert vault.list("shares/c/1/") == ["shares/c/1/2/3"]
+    assert list(vault.list_level("shares/")) == ["a", "ab", "b", "b0", "c", "z"]
+
+
+def test_a_policy_that_forbids_listing_hides_no_ban(alone: Cluster) -> None:
+    mount = f"keyops-{secrets.token_hex(4)}"
+    alone.mount(mount)
+    token = alone.token(mount, _CREATE_ONLY.format(mount=mount).replace(', "list"', ""))
+    bans = [f"freezes/ban/{number}" for number in range(40)]
+    with _opened(alone, alone.leader(), mount, token) as vault:
+        vault.create({bans[7]: b"stolen"})
+        with pytest.raises(VaultForbidden):
+            list(vault.list_level("freezes/ban/"))
+        assert vault.exists(bans) == {bans[7]}
 
 
 class TestServers(VaultContract):
@@ -113,7 +126,7 @@ def test_what_others_have_put_there_stops_nobody(alone: Cluster) -> None:
         assert alone.call(leader, "POST", squat, {"options": {"cas": 0}, "data": {"x": 1}}, token)
         second = _append(vault)
         assert second.number == first.number + 2
-        assert vault.list("records/") == []
+        assert vault.list("records/") == list(vault.list_level("records/")) == []
         report = event_log.verify(vault, [first, second])
         assert [event.number for event in report.events] == [first.number, second.number]
         assert sorted(problem.kind for problem in report.problems) == ["stranger"] * 3 + ["unparsable"]

@@ -84,6 +84,22 @@ class VaultContract:
         assert vault.list("records/", after=paths[-1]) == []
         assert vault.list("records/b/", after="events/1") == paths[-1:]
 
+    def test_lists_one_level(self, vault):
+        paths = ["records/a", "records/a/1", "records/a/2", "records/a0/1/2", "records/b", "recordsx/c"]
+        vault.create(dict.fromkeys(paths, b""))
+        vault.destroy(["records/b"])
+        assert list(vault.list_level("records/")) == ["a", "a0", "b"]
+        assert list(vault.list_level("records/a/")) == ["1", "2"]
+        assert list(vault.list_level("records/c/")) == []
+
+    def test_finds_rare_objects_among_many(self, vault):
+        for pattern in ("freezes/ban/{}", "freezes/{}/1", "freezes/owner/{}/1"):
+            paths = [pattern.format(number) for number in range(40)]
+            assert vault.exists(paths) == frozenset()
+            vault.create({paths[7]: b"rare"})
+            assert vault.exists(paths) == {paths[7]}
+            assert vault.read(paths) == {paths[7]: b"rare"}
+
     def test_destroyed_names_stay_taken(self, vault):
         """A destroyed object cannot be read, but its path is still listed and cannot be used for a new object."""
         vault.create({"sealed/a": b"secret", "sealed/b": b"other"})

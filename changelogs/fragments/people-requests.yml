@@ -1,0 +1,5 @@
+---
+minor_changes:
+  - >-
+    people, status - far fewer requests to a vault server. Run the playbook ``vault`` again, which lets the archiver list ``freezes/`` and
+    ``destroyed/``; until then, each key is looked up by itself.
