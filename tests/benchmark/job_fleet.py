@@ -159,21 +159,65 @@ class NginxJob(Job):
     def __init__(self, fleet: Fleet, keys: int, ca: Path, ca_host: str) -> None:
         super().__init__(fleet, keys, ca, ca_host)
         for host in fleet.hosts:
-            path = f"{self._base}/{host}/key{keys}"
-            site = f"server {{ listen 443 ssl; ssl_certificate {path}.pem; ssl_certificate_key {path}.key; }}"
-            fleet.run(host, "cat >/etc/nginx/sites-enabled/default", site)
+            _configure_nginx(fleet, host, f"{self._base}/{host}/key{keys}")
 
     def verify(self) -> None:
-        """Also require that nginx presents the certificate within ten seconds."""
+        """Also require that nginx presents the certificate."""
         super().verify()
         for host in self._sample:
-            script = f"""installed="$(openssl x509 -in {self._base}/{host}/key{self.keys}.pem)"
-                for attempt in $(seq 10); do
-                    test "$installed" = "$(openssl s_client -connect 127.0.0.1:443 | openssl x509)" && exit
-                    sleep 1
-                done
-                exit 1"""
-            self.fleet.run(host, script)
+            _require_served(self.fleet, host, f"{self._base}/{host}/key{self.keys}")
+
+
+class FirstKeyJob:
+    """The README's first key: one self-signed certificate for the nginx of one host, without a vault."""
+
+    _NAME, _ADDRESS = "www.example.com", "192.0.2.7"
+
+    def __init__(self) -> None:
+        self.fleet = Fleet(SSH, 1, becomes=True)
+        [self._host] = self.fleet.hosts
+        self._folder = Path(tempfile.mkdtemp(dir=FOLDER, prefix="job-"))
+        self._directory = self.fleet.run(self._host, "mktemp -d -p /etc/nginx")
+        self._path = f"{self._directory}/www"
+        _configure_nginx(self.fleet, self._host, self._path)
+
+    def write_our_inventory(self) -> list[Path]:
+        """The inventory for ``provision``."""
+        names = [self._NAME, self._ADDRESS]
+        variables = {
+            "keyops_issuer": "self_signed",
+            "keyops_keys": [{"key": f"{self._path}.key", "purpose": "tls_server", "names": names, "reload": "nginx"}],
+            "keyops_state_dir": f"{self._directory}/state",
+        }
+        return self.fleet.write_inventory(self._folder, variables)
+
+    def write_peer_inventory(self) -> list[Path]:
+        """The inventory for ``plays/peer_first_key.yml``."""
+        variables = {"bench_path": self._path, "bench_name": self._NAME, "bench_address": self._ADDRESS}
+        return self.fleet.write_inventory(self._folder, variables)
+
+    def verify(self) -> None:
+        """Require that the certificate is valid for both names, and that nginx presents it."""
+        checks = f"-check_ss_sig -purpose sslserver -verify_hostname {self._NAME} -verify_ip {self._ADDRESS}"
+        self.fleet.run(self._host, f"openssl verify {checks} -trusted {self._path}.pem {self._path}.pem")
+        _require_served(self.fleet, self._host, self._path)
+
+
+def _configure_nginx(fleet: Fleet, host: str, path: str) -> None:
+    """Have nginx serve ``path``.key and ``path``.pem after its next reload."""
+    site = f"server {{ listen 443 ssl; ssl_certificate {path}.pem; ssl_certificate_key {path}.key; }}"
+    fleet.run(host, "cat >/etc/nginx/sites-enabled/default", site)
+
+
+def _require_served(fleet: Fleet, host: str, path: str) -> None:
+    """Exit unless nginx presents ``path``.pem within ten seconds."""
+    script = f"""installed="$(openssl x509 -in {path}.pem)"
+        for attempt in $(seq 10); do
+            test "$installed" = "$(openssl s_client -connect 127.0.0.1:443 | openssl x509)" && exit
+            sleep 1
+        done
+        exit 1"""
+    fleet.run(host, script)
 
 
 def start_nginx(fleet: Fleet) -> None:

@@ -21,10 +21,10 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from job_fleet import SSH, Fleet, Job, NginxJob, start_nginx
+from job_fleet import SSH, FirstKeyJob, Fleet, Job, NginxJob, start_nginx
 from measure import BUILD, CHECKOUT, FLEET_NAME, FOLDER, LOOP, OURS, PLAYS, Side, fresh_folder, install_library, play
 from orphans import Orphans
-from production_table import RUNS, Cost, Costs, print_events, print_plays
+from production_table import FIRST_KEY, RUNS, Cost, Costs, print_events, print_plays
 
 sys.path[:0] = [str(BUILD / "collections"), str(CHECKOUT / "tests" / "lib")]
 
@@ -46,6 +46,7 @@ _OUR_PLAYBOOKS = {
     "due": "keyops.lifecycle.rotate",
 }
 _PEER_PLAYBOOKS = dict.fromkeys(("first", "rerun", "due"), str(PLAYS / "peer_ca_host.yml"))
+_PEER_FIRST_KEY = str(PLAYS / "peer_first_key.yml")
 
 
 class Bench:
@@ -74,6 +75,18 @@ class Bench:
         if "nginx" in runs:
             self._run_with_nginx(Fleet(SSH, hosts, becomes=True), ours, peer)
 
+    def run_first_key(self, ours: Costs, peer: Costs | None) -> None:
+        """Add the cost of the README's first key, in a new directory."""
+        job = FirstKeyJob()
+        cost = self._measure(OURS, _OUR_PLAYBOOKS["first"], {}, True, job.write_our_inventory())
+        job.verify()
+        _record(ours, FIRST_KEY, OURS, job.fleet, cost)
+        if peer:
+            job = FirstKeyJob()
+            cost = self._measure(LOOP, _PEER_FIRST_KEY, {}, True, job.write_peer_inventory())
+            job.verify()
+            _record(peer, FIRST_KEY, LOOP, job.fleet, cost)
+
     def _run_with_nginx(self, fleet: Fleet, ours: Costs, peer: Costs | None) -> None:
         """Add the cost of another first run, as root, that ends with a reload."""
         job = NginxJob(fleet, _KEYS, self._ca, _CA_HOST)
@@ -94,11 +107,7 @@ class Bench:
             now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
             variables = {"bench_renew": True, "keyops_rotate_before": now}
 
-        cpu_before, requests_before = self._orphans.read_cpu(), self._server.requests
-        played = play(side, playbook, variables, writes_files, inventory)
-        orphans_cpu = self._orphans.read_cpu() - cpu_before
-        cost = Cost(played.seconds, played.cpu + orphans_cpu, self._server.requests - requests_before)
-
+        cost = self._measure(side, playbook, variables, writes_files, inventory)
         if writes_files:
             job.verify()
             if old_files & _hash_files(job):
@@ -106,6 +115,12 @@ class Bench:
         elif has_files and old_files != _hash_files(job):
             sys.exit(f"{playbook} changed a key, a CSR or a certificate although it had nothing to do.")
         return cost
+
+    def _measure(self, side: Side, playbook: str, variables: dict, changed: bool, inventory: list[Path]) -> Cost:
+        cpu_before, requests_before = self._orphans.read_cpu(), self._server.requests
+        played = play(side, playbook, variables, changed, inventory)
+        orphans_cpu = self._orphans.read_cpu() - cpu_before
+        return Cost(played.seconds, played.cpu + orphans_cpu, self._server.requests - requests_before)
 
 
 def _record(costs: Costs, run: str, side: Side, fleet: Fleet, cost: Cost) -> None:
@@ -137,11 +152,14 @@ def _start_hosts(count: int) -> Iterator[None]:
 
 
 def measure_plays(server: DistantServer, options: argparse.Namespace) -> None:
-    sizes = sorted(set(options.hosts))
+    sizes = sorted(set(options.hosts)) if any(run in RUNS for run in options.runs) else []
+    has_first_key = FIRST_KEY in options.runs
     ours, peer = Costs(), Costs()
-    with _start_hosts(max(sizes)):
+    with _start_hosts(max(sizes, default=1)):
         if "nginx" in options.runs:
             start_nginx(Fleet(SSH, max(sizes), becomes=True))
+        elif has_first_key:
+            start_nginx(Fleet(SSH, 1, becomes=True))
         bench = Bench(server)
         play(OURS, _PING)  # opens the SSH connections
         if options.warm_up:
@@ -151,6 +169,8 @@ def measure_plays(server: DistantServer, options: argparse.Namespace) -> None:
             print(f"Round {number + 1} of {options.rounds}", file=sys.stderr)
             for hosts in sizes:
                 bench.run_round(hosts, {"first", *options.runs}, ours, peer if options.peer else None)
+            if has_first_key:
+                bench.run_first_key(ours, peer if options.peer else None)
     print_plays(ours, peer, sizes)
 
 
@@ -170,17 +190,17 @@ def _parse_count(text: str) -> int:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    runs = [*RUNS, _EVENTS]
-    about_runs = "idle and due are rotations; any play implies first; default: all"
+    runs = [*RUNS, FIRST_KEY, _EVENTS]
+    about_runs = "idle and due are rotations; readme is the first key, on one host; any other play implies first"
     about_warm_up = "omit the untimed run that compiles Ansible and the libraries in a new virtual environment"
     parser.add_argument("--hosts", nargs="+", type=_parse_count, default=[2, 10], help="default: %(default)s")
     parser.add_argument("--rounds", type=_parse_count, default=3, help="default: %(default)s")
-    parser.add_argument("--runs", nargs="+", choices=runs, default=runs, help=about_runs)
+    parser.add_argument("--runs", nargs="+", choices=runs, default=runs, help=f"{about_runs}; default: all")
     parser.add_argument("--writers", nargs="+", type=_parse_count, default=[1, 6, 50], help="default: %(default)s")
     parser.add_argument("--no-peer", dest="peer", action="store_false", help="do not run community.crypto")
     parser.add_argument("--no-warm-up", dest="warm_up", action="store_false", help=about_warm_up)
     options = parser.parse_args()
-    has_plays = any(run in RUNS for run in options.runs)
+    has_plays = any(run != _EVENTS for run in options.runs)
     if has_plays and options.peer and not LOOP.programs.exists():
         parser.error("the peer is not installed: run tests/tools/venv .build/venv-bench bench, or use --no-peer")
     fresh_folder()

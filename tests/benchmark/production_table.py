@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import goals
 
-#: The runs in the order of their execution, with their titles.
+#: The runs of each fleet in the order of their execution, with their titles.
 RUNS = {
     "ping": "ping",
     "first": "first `provision`",
@@ -22,6 +22,9 @@ RUNS = {
     "due": "`rotate`, all due",
     "nginx": "first `provision`, nginx is reloaded",
 }
+#: The run that always has one host.
+FIRST_KEY = "readme"
+_TITLES = {**RUNS, FIRST_KEY: "the README's first key"}
 #: The largest fractions of the peer's CPU time for one more host, and of its wall time for the largest fleet.
 _GOALS = {"first": (0.9, 0.7), "rerun": (0.35, 0.3), "due": (1.0, 0.9)}
 _MANY_WRITERS, _REQUESTS_PER_EVENT = 50, 4
@@ -55,7 +58,7 @@ class Costs:
 
 
 def print_plays(ours: Costs, peer: Costs, sizes: list[int]) -> None:
-    """Print a table for each size and one for an additional host, and then the goals."""
+    """Print a table for each size, for an additional host and for the first key, and then the goals."""
     for hosts in sizes:
         _print_header(f"{hosts} hosts")
         for run in RUNS:
@@ -64,12 +67,18 @@ def print_plays(ours: Costs, peer: Costs, sizes: list[int]) -> None:
         _print_header("one more host")
         for run in RUNS:
             _print_run(run, ours.find_increment(run, sizes), peer.find_increment(run, sizes), 1)
+    first_key = ours.find_median(FIRST_KEY, 1)
+    if first_key:
+        _print_header("one host, no vault")
+        _print_run(FIRST_KEY, first_key, peer.find_median(FIRST_KEY, 1), 1)
     print()
     series = [[cost.cpu for cost in rounds] for side in (ours, peer) for rounds in side.rounds.values()]
     spread = max((max(cpu) - min(cpu)) / median(cpu) for cpu in series)
     if spread:
         print(f"The CPU times of the rounds differ by up to {spread:.0%}.")
-    _print_goals(ours, peer, sizes)
+    if sizes:
+        _print_fleet_goals(ours, peer, sizes)
+    _print_first_key_goal(ours, peer)
 
 
 def print_events(requests_by_writers: dict[int, list[float]]) -> None:
@@ -91,7 +100,7 @@ def _print_run(run: str, ours: Cost | None, peer: Cost | None, hosts: int) -> No
     if ours is None:
         return
     cells = (
-        RUNS[run],
+        _TITLES[run],
         f"{ours.wall:.2f} s",
         f"{peer.wall:.2f} s" if peer else "",
         f"{ours.cpu:.2f} s",
@@ -102,7 +111,13 @@ def _print_run(run: str, ours: Cost | None, peer: Cost | None, hosts: int) -> No
     print(f"| {' | '.join(cells)} |")
 
 
-def _print_goals(ours: Costs, peer: Costs, sizes: list[int]) -> None:
+def _print_first_key_goal(ours: Costs, peer: Costs) -> None:
+    own, other = ours.find_median(FIRST_KEY, 1), peer.find_median(FIRST_KEY, 1)
+    if own and other:
+        goals.tell_most(f"{_TITLES[FIRST_KEY]}: CPU time, of the peer's", own.cpu / other.cpu, 1)
+
+
+def _print_fleet_goals(ours: Costs, peer: Costs, sizes: list[int]) -> None:
     hosts = max(sizes)
     for run, (cpu_goal, wall_goal) in _GOALS.items():
         own, other = ours.find_increment(run, sizes), peer.find_increment(run, sizes)
