@@ -50,6 +50,7 @@ MEMORY_GOAL = 500
 #: What the output of each run must contain.
 _EVIDENCE = {
     "first run": "people are done",
+    "renewal of everyone": "people are done",
     "one joiner": "New file, first keys (1)",
     "one leaver": "Certificates revoked (1)",
     "one lost device": "New file, after a lost device (1)",

@@ -47,9 +47,10 @@ class Firm:
             path.unlink()
 
     def renew_everyone(self) -> None:
-        """Have the next run replace all keys. Another curve does that without a wait for the expiry."""
-        for entry in self.variables["keyops_people_keys"]:
-            entry["algorithm"] = "ec-p384" if entry["algorithm"] == "ec-p256" else "ec-p256"
+        """Have the next run replace all keys. A new name does that without a wait for the expiry."""
+        for row in self.rows:
+            row["name"] += " Jr"
+        self._save()
 
     def iterate_events(self) -> Iterator[tuple[str, dict[str, str]]]:
         """Prepare one everyday run after the other, and yield its name and its extra variables."""

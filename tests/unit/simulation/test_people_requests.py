@@ -68,3 +68,18 @@ def test_one_more_person_adds_few_requests(station):
 
     added = {name: (many[name] - few[name]) / GROUP for name in LIMITS}
     assert all(0 < added[name] <= limit for name, limit in LIMITS.items()), added
+
+
+@pytest.mark.full
+def test_renewals_add_no_request_for_each_person(station):
+    station.count_events()
+    before = station.count_events()
+    for _renewal in range(3):
+        station.firm.take_files()
+        station.firm.renew_everyone()
+        assert station.count() > 30 * GROUP
+
+    after = station.count_events()
+
+    for name in ("nothing to do", "one joiner"):  # the other runs also read the person's own former keys
+        assert after[name] - before[name] < GROUP, (before, after)
