@@ -8,7 +8,10 @@
 
 Each person has two P-256 keys from a file CA on the controller, and one of them is archived for three agents. The
 station is a local host. The vault is an OpenBao server 20 ms away (distant_server.py), with each duty's own login.
-All files are taken, and a run has noticed that, before the everyday runs. They are repeated after the renewals.
+All files are taken, and a run has noticed that, before the everyday runs.
+
+They are repeated after the renewals, for which libfaketime moves the clock. A certificate lasts six days, and is
+renewed after five. ``status`` follows each renewal, as a scheduled job would. The last predecessors have then expired.
 
 In the comparison, each person has only the encryption key, and the vault is SQLite. We also archive the key, encrypt a
 page to the help desk, and remove the key file; the peer leaves its keys and passwords in plaintext.
@@ -21,6 +24,7 @@ from __future__ import annotations
 import argparse
 import re
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 from job_fleet import Fleet
@@ -56,6 +60,7 @@ _EVIDENCE = {
     "one lost device": "New file, after a lost device (1)",
 }
 _MIN_PEOPLE = 20
+_CERTIFICATE_DAYS = 6
 _STATION = Fleet("1")
 _PEM = re.compile(rb"-----BEGIN .*?-----END [A-Z ]+-----\n", re.DOTALL)
 #: A password on a page: groups of characters between hyphens.
@@ -83,7 +88,9 @@ def _verify_file(file: Path, password: str, ca: Path, count: int = 1) -> None:
     keys = _PEM.findall(story.openssl(*opening, "-nocerts", "-nodes", stdin=password.encode()))
     certified = set()
     for certificate in _PEM.findall(story.openssl(*opening, "-clcerts", "-nokeys", stdin=password.encode())):
-        story.openssl("verify", "-no-CApath", "-no-CAstore", "-CAfile", ca / "ca.pem", stdin=certificate)
+        story.openssl(
+            "verify", "-no_check_time", "-no-CApath", "-no-CAstore", "-CAfile", ca / "ca.pem", stdin=certificate
+        )
         certified.add(story.openssl("x509", "-noout", "-pubkey", stdin=certificate))
     if len(keys) != count or {story.openssl("pkey", "-pubout", stdin=key) for key in keys} != certified:
         sys.exit(f"The keys and the certificates in {file} do not match.")
@@ -115,6 +122,9 @@ class Station:
         self._ca = ca
         self._server = server
         self.firm = Firm(self._directory, ca, purposes)
+        self.firm.variables["keyops_issuer"]["authority"]["days"] = _CERTIFICATE_DAYS
+        self._side = OURS
+        self._days_passed = 0
         vault: dict = {"path": str(self._directory / "vault.db")}
         if server:
             vault = {**create_mount(server, self._directory, ["restorer", "auditor"]), "url": server.url}
@@ -131,7 +141,9 @@ class Station:
         playbook = "status" if name == "status" else "people"
         changes = name not in ("status", "nothing to do")
         before = self._server.requests if self._server else 0
-        played = play(OURS, f"keyops.lifecycle.{playbook}", {**self._shared, **(variables or {})}, changes, inventory)
+        played = play(
+            self._side, f"keyops.lifecycle.{playbook}", {**self._shared, **(variables or {})}, changes, inventory
+        )
         if _EVIDENCE.get(name, "") not in played.output:
             sys.exit(f"{played.output[-4000:]}\n{name}: the output lacks {_EVIDENCE[name]!r}")
 
@@ -139,6 +151,13 @@ class Station:
         requests = self._server.requests - before if self._server else 0
         print(f"{row}, {requests} requests" if self._server else row, flush=True)
         return played, requests
+
+    def pass_days(self, days: int) -> None:
+        """Move the clock of later runs."""
+        self._days_passed += days
+        (library,) = Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+        clock = {"LD_PRELOAD": str(library), "FAKETIME": f"+{self._days_passed}d"}
+        self._side = replace(OURS, environment={**OURS.environment, **clock})
 
     def verify_files(self) -> None:
         """Exit unless each person has a file, and some of them open with their pages' passwords."""
@@ -170,8 +189,10 @@ def measure_firm(count: int, renewals: int, ca: Path, server: DistantServer | No
 
     for _renewal in range(renewals):
         station.firm.take_files()
-        station.firm.renew_everyone()
+        station.pass_days(_CERTIFICATE_DAYS - 1)
         station.measure("renewal of everyone")
+        station.measure("status")
+    station.pass_days(2)
     for name, (_played, requests) in station.measure_events().items():
         if server:
             _first_played, first_requests = runs[name]
@@ -195,7 +216,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--people", type=int, default=400, help="0 omits the everyday runs; default: %(default)s")
     parser.add_argument("--vault", choices=["openbao", "sqlite"], default="openbao", help="default: %(default)s")
-    parser.add_argument("--renewals", type=int, default=3, help="default: %(default)s")
+    parser.add_argument("--renewals", type=int, choices=range(6), default=3, help="default: %(default)s")
     parser.add_argument("--peer", type=int, default=100, help="people in the comparison, or 0; default: %(default)s")
     options = parser.parse_args()
     if any(count and count < _MIN_PEOPLE for count in (options.people, options.peer)):

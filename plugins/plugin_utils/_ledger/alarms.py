@@ -11,7 +11,7 @@ means reading the whole log.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 
 from ...module_utils._formats import paths
 from ...module_utils._formats.names import escape_controls
@@ -80,20 +80,25 @@ def add_logged(vault: Vault, reasons: Mapping[str, str]) -> bool:
     return changed
 
 
-def read_with_log(vault: Vault, key_ids: Collection[str]) -> dict[str, str]:
+def _read_possible_alarms(vault: Vault) -> Iterable[Event]:
+    events = paging.walk_objects(vault, paths.EVENTS, _PAGE_SIZE)
+    return event_statement.parse_all(content for _path, content in events if may_be_alarm(content))
+
+
+def read_with_log(
+    vault: Vault, key_ids: Collection[str], read_events: Callable[[Vault], Iterable[Event]] = _read_possible_alarms
+) -> dict[str, str]:
     """Return, by key ID, any recorded evidence that these archived encryption keys are also used to sign.
 
     The evidence is read from separate vault objects. The event log is searched too, unless a marker shows that all its
-    reports were copied to such objects.
+    reports were copied to such objects. ``read_events`` must return at least the events with the outcome ``alarm``.
     """
     stored = read(vault, [*key_ids, _COMPLETE_MARKER_ID])
     if _COMPLETE_MARKER_ID in stored:
         del stored[_COMPLETE_MARKER_ID]
         return stored
 
-    events = paging.walk_objects(vault, paths.EVENTS, _PAGE_SIZE)
-    candidates = (content for _path, content in events if may_be_alarm(content))
-    logged = find_in_events(event_statement.parse_all(candidates))
+    logged = find_in_events(read_events(vault))
     reasons = {key_id: logged[key_id] for key_id in key_ids if key_id in logged}
     reasons.update(stored)
     return reasons

@@ -47,6 +47,7 @@ from .._ledger.records import RevisionsByKey
 from .._letters import outbox
 from .._letters.request_letters import RequestLetters
 from .._log import known_heads, policy_notes
+from .._status import activity
 from .._vault.contract import Vault
 
 #: How many keys without a valid record are listed in warnings when all of an owner's keys are requested.
@@ -127,7 +128,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     warnings += _warn_of_unextractable_keys(items, reply.relay["envelope"])
     warnings += disk_requests.list_doubts(task.vault, disk_keys)
     warnings += known_heads.list_warnings(task.vault)
-    warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids))
+    warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids, activity.read_events))
     warnings += describe_problems(archived.revisions[key_id] for key_id in key_ids)
     result = {
         **reply.raw,
