@@ -53,8 +53,8 @@ HISTORY_GOAL = 1.2
 MEMORY_GOAL = 500
 #: What the output of each run must contain.
 _EVIDENCE = {
-    "first run": "people are done",
-    "renewal of everyone": "people are done",
+    "first run": "writing files for people 1 to",
+    "renewal of everyone": "writing files for people 1 to",
     "one joiner": "New file, first keys (1)",
     "one leaver": "Certificates revoked (1)",
     "one lost device": "New file, after a lost device (1)",

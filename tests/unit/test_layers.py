@@ -363,8 +363,10 @@ NOTES_OF_STANDING = {
     r"bans\.parse|host_states\.(read|parse)_reports?|departures\.(read_key_owners|parse_report)": set(),
     r"reported_revocations\.find|revoked_cas\.read_index": set(),
     r"paths\.(host_state|owner_state|departed_key|revocation|reported_revocation|tainted_ca|affected_ca)": set(),
-    r"paths\.(HOST_STATES|OWNER_STATES|DEPARTED_KEYS|REVOKED|REPORTED_REVOCATIONS|TAINTED_CAS|AFFECTED_CAS)": set(),
-    r"paths\.(ban|BANS)": {"vault_facts", "vault_merge"},  # for a finding, and for the plan of a merge
+    r"paths\.(HOST_STATES|OWNER_STATES|DEPARTED_KEYS|REVOKED|REPORTED_REVOCATIONS|TAINTED_CAS|AFFECTED_CAS)": {
+        "rare_objects",  # it only saves requests for these paths
+    },
+    r"paths\.(ban|BANS)": {"rare_objects", "vault_facts", "vault_merge"},  # also for a finding, and a merge's plan
     r"departures\.read_states|decisions\.(read_holds|parse_hold)": set(),
     # Each of these answers has only some of the causes of a revocation.
     r"certificate_standing\.find_revoked_in_incidents": {"revocations", "tasks_issuer"},

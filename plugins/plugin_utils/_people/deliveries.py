@@ -33,11 +33,17 @@ def deliver_new_keys(run: PeopleRun, issuer_problems: Mapping[str, str] | None) 
     started = [pair for pair in started if not pair[1].is_history and pair[0].id not in run.progress["problems"]]
 
     csrs = WaitingCsrs()
+    shows_progress = len(started) >= _MIN_PEOPLE_FOR_PROGRESS
     for start in range(0, len(started), _BATCH_SIZE):
-        if len(started) >= _MIN_PEOPLE_FOR_PROGRESS:
-            run.host.show(f"{run.host.name}: providing keys, {start} of {len(started)} people are done")
-        jobs = [new_keys.build_job(run, person, delivery) for person, delivery in started[start : start + _BATCH_SIZE]]
+        batch = started[start : start + _BATCH_SIZE]
+        position = f"people {start + 1} to {start + len(batch)} of {len(started)}"
+        if shows_progress:
+            activity = "generating keys" if issuer_problems is None else "checking certificates"
+            run.host.show(f"{run.host.name}: {activity} for {position}")
+        jobs = [new_keys.build_job(run, person, delivery) for person, delivery in batch]
         parcels = new_keys.provision(run, jobs, issuer_problems, csrs)
+        if shows_progress and parcels:
+            run.host.show(f"{run.host.name}: writing files for {position}")
         packing.release(run, packing.write(run, parcels))
     return csrs
 

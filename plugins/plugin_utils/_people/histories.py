@@ -71,7 +71,7 @@ class Histories:
 
     def _collect_one(self, person: Person, delivery: Delivery) -> None:
         run = self.run
-        keys = self._drop_unavailable(person, delivery.keys or self._choose_keys(person))
+        keys = self._drop_unavailable(person, self._complete_keys(person, delivery))
         if not keys:
             run.warnings.append(f"{person.id} has no decryption key that can be recovered, so there is no second file")
             run.save([person.with_delivery(replace(delivery, is_withdrawn=True))])
@@ -90,6 +90,17 @@ class Histories:
         unfinished = [(person, delivery) for person, delivery in self.run.list_deliveries() if delivery.is_in_progress]
         waiting = [person for person, delivery in unfinished if delivery.is_history]
         return ArchivedKeys(self.run.host.vault, Concerned(waiting, everyone), everyone)
+
+    def _complete_keys(self, person: Person, delivery: Delivery) -> list[DeliveredKey]:
+        """Return a history's keys. Those of an owner are chosen once, but a repeated order can add a former owner."""
+        if not delivery.keys:
+            return self._choose_keys(person)
+        added = set(map(normalize, person.former_owners)) - {normalize(key.key_owner) for key in delivery.keys}
+        if not added or self.run.wanted.orders.get(person.normalized_id) not in FOR_DEVICES:
+            return list(delivery.keys)
+        chosen_ids = {key.key_id for key in delivery.keys}
+        further = [key for key in self._choose_keys(person) if normalize(key.key_owner) in added]
+        return [*delivery.keys, *(key for key in further if key.key_id not in chosen_ids)]
 
     def _choose_keys(self, person: Person) -> list[DeliveredKey]:
         keys = []

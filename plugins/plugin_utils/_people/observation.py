@@ -23,7 +23,7 @@ from .._ledger import holders, location_notes, standing
 from .._ledger import people as ledger_people
 from .._ledger.key_evidence import KeyEvidence
 from .._ledger.people import Concerned, Owner, People
-from .._ledger.person import FOR_DEVICES, Cause
+from .._ledger.person import FOR_DEVICES, Cause, Order
 from .._vault.contract import Vault
 from . import (
     forgotten_keys,
@@ -82,7 +82,6 @@ def observe(
     inspected: protocol.Station | None,
     people: People,
     wanted: Wanted,
-    warnings: list[str],
 ) -> Observed:
     """Return what the vault and the station have. ``inspected`` is None if the station has not answered."""
     station = inspected or _build_empty_station()
@@ -96,7 +95,6 @@ def observe(
         _find_other_stations(host, people),
         expected,
         _find_origins(host, station, expected),
-        earlier_keys=_find_earlier_keys(host, wanted, people, warnings),
         forgotten_keys=forgotten_keys.find(host.vault, station, people, wanted.staff.rows),
         is_station_known=inspected is not None,
     )
@@ -142,24 +140,37 @@ def _build_empty_station() -> protocol.Station:
     )
 
 
-def _find_earlier_keys(host: ManagedHost, wanted: Wanted, people: People, warnings: list[str]) -> dict[str, set[str]]:
-    """Return, for each person whose lost device is newly reported, their keys from outside their files."""
-    rows = {row.normalized_id: row for row in wanted.staff.rows}
-    affected: dict[str, Owner] = {}
-    for person_id, kind in wanted.orders.items():
-        person = people.by_id.get(person_id)
-        if kind is not Cause.LOST_DEVICE or (person and orders.find_repeated(person, kind, wanted.reason, times.now())):
-            continue
-        affected[person_id] = rows.get(person_id) or people.by_id[person_id]
-    if not affected:
-        return {}
+def add_earlier_keys(host: ManagedHost, observed: Observed, wanted: Wanted, warnings: list[str]) -> Observed:
+    """Add, for each person who has lost a device, their keys from outside their files.
 
-    known = KnownKeys(host.vault, host.all_names, Concerned(list(affected.values()), people.by_id))
+    A repeated order gets those that it has missed, because a former owner was named only later.
+    """
+    rows = {row.normalized_id: row for row in wanted.staff.rows}
+    everyone = observed.people.by_id
+    affected: dict[str, Owner] = {}
+    repeated: dict[str, Order | None] = {}
+    for person_id, kind in wanted.orders.items():
+        if kind is not Cause.LOST_DEVICE:
+            continue
+        person = everyone.get(person_id)
+        source = rows.get(person_id) or everyone[person_id]
+        repeated[person_id] = orders.find_repeated(person, kind, wanted.reason, observed.now) if person else None
+        if source.former_owners or not repeated[person_id]:
+            affected[person_id] = source
+    if not affected:
+        return observed
+
+    known = KnownKeys(host.vault, host.all_names, Concerned(list(affected.values()), everyone))
     earlier = {}
-    for person_id, source in affected.items():
-        earlier[person_id], spared = own_keys.select_earlier(known, source.id, source.former_owners)
+    for person_id, owner in affected.items():
+        key_ids, spared = own_keys.select_earlier(known, owner.id, owner.former_owners)
         warnings += spared
-    return earlier
+        order = repeated[person_id]
+        if order:  # a later key cannot have been on that device
+            key_ids = {key_id for key_id in key_ids if known.latest[key_id].created < order.created}
+            key_ids -= standing.find_banned(host.vault, key_ids)
+        earlier[person_id] = key_ids
+    return replace(observed, earlier_keys=earlier)
 
 
 def _find_origins(
@@ -220,5 +231,6 @@ def _warn_of_other_owners(archived: ArchivedKeys, rows: Sequence[Row]) -> list[s
     return [
         "keys with the addresses of these people are archived for other owners, so a new device does not get them: "
         f"{join_first(matches, _MAX_NAMED_PEOPLE)}. If an owner is that very person, add it to their column "
-        "former_owners. A device that is already served then needs an order with another keyops_reason"
+        "former_owners, and repeat any order: until then, a lost device does not revoke them either. A device that is "
+        "already served needs an order with another keyops_reason"
     ]

@@ -132,6 +132,12 @@ def apply(person: Person, kind: Cause, reason: str, observed: Observed, is_serve
     return person
 
 
+def repeat(person: Person, observed: Observed) -> Person:
+    """Return the person after a repeated order, which also ends the keys that it has missed for a lost device."""
+    key_ids = observed.earlier_keys.get(person.normalized_id, ())
+    return person.with_revocations(Revocation(key_id, KEY_COMPROMISE) for key_id in sorted(key_ids))
+
+
 def _add_device(person: Person, reason: str, observed: Observed) -> Person:
     """Note the order, and start its history in place of an unfinished one. Nothing is revoked."""
     unfinished = [delivery for delivery in person.deliveries if delivery.is_in_progress]

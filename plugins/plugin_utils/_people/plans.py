@@ -177,6 +177,7 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
         repeated = orders.find_repeated(person, kind, wanted.reason, observed.now)
         if repeated:
             warnings += _warn_of_other_reason(person, repeated.reason, kind, wanted)
+            person = orders.repeat(person, observed)
         elif is_served or kind is Cause.LOST_DEVICE:
             warnings += _warn_of_unreadable_mail(before, kind)
             person = orders.apply(person, kind, wanted.reason, observed, is_served=not has_left)

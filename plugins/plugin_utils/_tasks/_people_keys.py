@@ -221,7 +221,9 @@ def _prepare(task: _Task, notes: observation.PeopleNotes) -> PeopleRun:
         variants={name: entry.variants for name, entry in settings.entries.items()},
         login_entries=frozenset(name for name, entry in settings.entries.items() if entry.is_for_login),
     )
-    observed = observation.observe(host, now, inspected, people, wanted, warnings)
+    observed = observation.observe(host, now, inspected, people, wanted)
+    if params["previous"] is None:  # the first task stores the orders
+        observed = observation.add_earlier_keys(host, observed, wanted, warnings)
     adoptable = list(settings.entries.values()) if params["keep_valid"] else []
     observed = observation.add_archived_keys(host, observed, wanted, adoptable, warnings)
     observed = unfit_keys.add_facts(host, settings, observed)

@@ -74,6 +74,26 @@ def test_former_owners_keys_end_too_but_no_servers(staff_site, event):
     assert "not revoked, because" in outcome.screen.lower()
 
 
+def test_a_repeated_order_covers_a_former_owner_who_was_named_meanwhile(staff_site):
+    (mail,) = provision_for(staff_site, "former", "alice")
+    person = staff_site.supply()
+    order = staff_site.order(person, "lost_device")
+    assert staff_site.run(**order).succeeded
+    person.former_owners = ["former"]
+    assert staff_site.run().succeeded
+    assert not staff_site.is_revoked(mail)
+
+    outcome = run(staff_site, "people", **order)
+
+    assert outcome.succeeded, outcome.message
+    assert staff_site.is_revoked(mail)
+    with contextlib.closing(open_vault({"path": str(staff_site.simulation.world.vault_path)}, True)) as vault:
+        noted = person_notes.read_all(vault)[0][person.id]
+    (history,) = [delivery for delivery in noted.deliveries if delivery.is_history]
+    assert mail.key_id in [key.key_id for key in history.keys]
+    assert run(staff_site, "people", **order).artifacts["keyops_result"]["counts"]["changed"] == 0
+
+
 def test_a_forged_note_ends_no_key_of_a_server_or_a_colleague(staff_site):
     (www,) = provision_for(staff_site, "e001", "www")
     person = staff_site.supply()
