@@ -21,7 +21,7 @@ from dataclasses import replace
 from .._algorithms import DEFAULT_BY_USAGE, check_can_generate
 from .._errors import KeyExists, KeyopsError, OptionError
 from .._key_access import key_bundles, key_removal
-from .._key_access.key_files import check_new_passphrase, read_mode
+from .._key_access.key_files import HOW_TO_REENCRYPT, check_new_passphrase, read_mode
 from .._keys import usage_attribute
 from .._protocol.private_key import KeyItem
 from .._remedies import offer
@@ -176,6 +176,8 @@ def _explain_mismatch(spec: KeySpec, existing: ExistingKey, differences: str) ->
         f"{offer(correction, 'correct')}; regenerate: never keeps it as it is, "
         "partial_idempotence and full_idempotence replace it"
     )
+    if existing.file and spec.passphrase is not None and not existing.encrypted:
+        message += f". {HOW_TO_REENCRYPT}"
     if spec.algorithm and existing.facts.algorithm != spec.algorithm:
         remedy = offer("To change the algorithm of a key in use, run the playbook rotate", "run", playbook="rotate")
         message += f". {remedy}"

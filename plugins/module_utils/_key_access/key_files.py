@@ -9,7 +9,7 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from .._errors import FileMissing, KeyNotFound, KeyopsError, KeyUnreadable, OptionError
+from .._errors import FileMissing, KeyNotFound, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
 from .._formats import age_locations
 from .._fs import safe_files
 from .._keys import file as key_file
@@ -23,6 +23,9 @@ WIDEST_MODE = 0o660
 NEW_MODE = 0o600
 #: An RSA-16384 key in PEM has 13 kB. Firefox's key4.db, whose error names the export command, has 288 kB.
 MAX_KEY_FILE_SIZE = 1024 * 1024
+HOW_TO_REENCRYPT = (
+    "To change a passphrase, first re-encrypt the file on the host (docs/how-to/change-a-key.md, Change the passphrase)"
+)
 
 
 def read_facts(path: str, passphrase: str | None) -> KeyFacts | None:
@@ -86,6 +89,15 @@ def path_in_errors(path: str) -> Iterator[None]:
         yield
     except KeyUnreadable as error:
         raise type(error)(f"{path}: {error}", error.algorithm) from error
+
+
+@contextmanager
+def explain_passphrase_change() -> Iterator[None]:
+    """Add to any WrongPassphrase how to change the passphrase of a managed key file."""
+    try:
+        yield
+    except WrongPassphrase as error:
+        raise WrongPassphrase(f"{error}. {HOW_TO_REENCRYPT}") from error
 
 
 def read_mode(text: str) -> int:

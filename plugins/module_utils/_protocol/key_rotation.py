@@ -87,6 +87,8 @@ class CurrentCertificate(TypedDict):
     chain_not_after: str | None
     chain: list[ChainLink]
     issuer_id: str | None
+    #: The digest of what its CSR requested, if this collection has obtained it.
+    asked: str | None
     #: Its DER in hexadecimal.
     leaf: str | None
     #: The key of the file's first certificate, if none is for this key.
@@ -111,6 +113,8 @@ class InspectionRow(CurrentCertificate):
     archived: str | None
     #: The key file has no usage attribute, so another program generated it.
     foreign: bool
+    #: The key file lacks the declared mode, owner or group.
+    has_other_access: bool
     #: Whether its certificate or CSR exists. For a missing key, that shows that there was one.
     has_public_files: bool
     #: A switch to the successor has started, and the services have not been notified.

@@ -205,7 +205,7 @@ def evaluate_current_certificate(
         return current, ""
 
     # An issuer may have changed what was requested, so the CSR is compared with the earlier CSR, not the certificate.
-    equivalent_csrs = _list_equivalent_csrs(csr, item)
+    equivalent_csrs = _list_equivalent_csrs(csr, item, item["issuer_id"])
     if inspection["asked"] and inspection["asked"] not in [other.digest for other in equivalent_csrs]:
         return current, "the CSR has changed since the current certificate was issued"
     # Releases up to 0a87812 left no installation note. They certified only keys that they had generated, and compared
@@ -231,10 +231,29 @@ def _is_placeholder(current: IssuedCertificate, csr: HostCsr | None, inspection:
     return needs_ca and current.description["self_signed"]
 
 
-def _list_equivalent_csrs(csr: HostCsr, item: KeyItem) -> list[HostCsr]:
+def is_outdated(
+    current: IssuedCertificate, asked: str | None, csr: HostCsr, item: SignerRequestOptions, issuer_id: str | None
+) -> bool:
+    """Return whether a certificate was issued for other content than that of this CSR, which has the item's options.
+
+    ``asked`` is the digest of the certificate's own CSR. Without it, only a missing name counts, because a CA may have
+    caused any other difference.
+    """
+    without_emails = replace(csr, content=csr_profiles.omit_derived_emails(csr.content, item))
+    equivalent_csrs = [*_list_equivalent_csrs(csr, item, issuer_id), without_emails]
+    if asked:
+        return asked not in [other.digest for other in equivalent_csrs]
+    if not item["subject_alt_name"] or _find_parsing_problem(current):
+        return False
+    _subject, alternative_names = current.names
+    certified = {name.lower() for name in alternative_names}
+    return any(name.lower() not in certified for name in csr.content.alt_names)
+
+
+def _list_equivalent_csrs(csr: HostCsr, item: SignerRequestOptions, issuer_id: str | None) -> list[HostCsr]:
     """Return the CSR and, if its names are derived, the one that an earlier release created from the same options."""
     if item["subject_alt_name"]:
-        subjects = server_names.list_address_subjects(csr.content, item["issuer_id"])
+        subjects = server_names.list_address_subjects(csr.content, issuer_id)
         earlier = [replace(csr.content, subject=subject) for subject in subjects]
         return [csr, *(replace(csr, content=content) for content in earlier)]
     return [csr, replace(csr, content=server_names.restore_verbatim_names(csr.content))]
@@ -312,7 +331,7 @@ def list_warnings(item: KeyItem, inspection: InspectionRow, csr: HostCsr, curren
         )
     elif inspection["foreign_key"]:
         differences = _list_differences(current, csr)
-        if all(_list_differences(current, other) for other in _list_equivalent_csrs(csr, item)):
+        if all(_list_differences(current, other) for other in _list_equivalent_csrs(csr, item, item["issuer_id"])):
             yield (
                 f"{item['certificate']}: another tool installed this certificate, so it is kept, although it "
                 f"{describe.escape_for_display('; '.join(differences))}. Correct request, or replace it and its key "

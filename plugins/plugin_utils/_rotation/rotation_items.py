@@ -12,7 +12,7 @@ from typing import Any, cast
 
 from ...module_utils import _options
 from ...module_utils._errors import FormatError, OptionError
-from ...module_utils._protocol import key_rotation, key_services, private_key
+from ...module_utils._protocol import csr, key_rotation, key_services, private_key
 from ...module_utils._protocol.common import ArgumentSpec, GroupOption
 from ...module_utils._protocol.csr_content import LimitOptions
 from ...module_utils._protocol.key_archive import ArchiveSettings
@@ -163,6 +163,11 @@ class RotationItems:
             return tuple(ca_limits.list_unmet(cast(LimitOptions, limits), bytes.fromhex(leaf)))
         except (OptionError, FormatError, ValueError):  # the renewal reports the cause, and stops only this key
             return tuple(declared)
+
+    def build_csr_item(self, key: str) -> csr.KeyItem | None:
+        """Return a key's item of the module csr, if it has a request; raise OptionError if that is invalid."""
+        items: list[csr.KeyItem] = self._convert([self._considered[key]], "csr")
+        return items[0] if items else None
 
     def is_archived(self, key: str) -> bool:
         """Return whether a key and its successors are archived."""

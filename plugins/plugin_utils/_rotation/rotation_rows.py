@@ -27,6 +27,7 @@ _INSPECTION_FIELDS = {
     "begun": bool,
     "needs_archive": bool,
     "foreign": bool,
+    "has_other_access": bool,
     "has_public_files": bool,
     "is_restored": bool,
     "has_fixed_name": bool,
@@ -53,6 +54,7 @@ _INSPECTION_NULLABLE = (
     "problem",
     "obstacle",
     "issuer_id",
+    "asked",
     "leaf",
     "other_key_id",
 )

@@ -21,7 +21,7 @@ from .._operations.batch_connection import Inspection
 from .._owners import declared_owners
 from .._provisioning import issuer_upkeep
 from .._vault.open import EmptyVault
-from . import due_warnings, offline_cas, planned_keys, rotation_peers
+from . import due_warnings, offline_cas, planned_keys, rotation_peers, unapplied_changes
 from .key_plans import NextStep
 from .planned_keys import PlannedKey
 from .rotation_peers import Peers
@@ -42,15 +42,10 @@ def survey(state: RotationState, peers: Peers) -> None:
             _stop_departed(state)  # before the inspection, because the owner may have taken their card
         services = _attach_services(state)
         exports = _attach_exports(state)
-    certificate_paths = _find_undeclared(state)
-    undeclared = None
-    if certificate_paths:
-        undeclared = state.connection.attach(CERTIFICATES, certificate_paths, [], is_stable=True)
-
-    state.inspect(state.list_open())
-    if undeclared:
-        reply = undeclared.detach() or state.connection.call(CERTIFICATES, certificate_paths, keys=[])
-        _warn_of_undeclared(state, certificate_paths, reply.relay)
+    undeclared = _find_undeclared(state)
+    absent = unapplied_changes.list_absent_files(state)
+    existing = _inspect_with_other_keys(state, {**undeclared, **dict.fromkeys(absent, "")})
+    _warn_of_undeclared(state, undeclared, existing)
     if services:
         _read_services(state, services)
     if exports:
@@ -78,6 +73,18 @@ def survey(state: RotationState, peers: Peers) -> None:
     if state.criteria.compromised:
         _stop_departed(state)
     _check_service_files(state)
+    unapplied_changes.warn(state, [key for key in absent if key in existing])
+
+
+def _inspect_with_other_keys(state: RotationState, certificate_paths: dict[str, str]) -> dict[str, str]:
+    """Inspect the open keys, and return from the same call the certificates of those other keys that exist."""
+    if not certificate_paths:
+        state.inspect(state.list_open())
+        return {}
+    others = state.connection.attach(CERTIFICATES, certificate_paths, [], is_stable=True)
+    state.inspect(state.list_open())
+    reply = others.detach() or state.connection.call(CERTIFICATES, certificate_paths, keys=[])
+    return reply.relay
 
 
 def _stop_departed(state: RotationState) -> None:

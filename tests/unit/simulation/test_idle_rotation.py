@@ -36,3 +36,13 @@ def test_a_ca_key_that_violates_the_policy(simulation, host):
 def test_the_csr_file_of_another_item(simulation, host):
     host.items["api"]["request"]["path"] = host.items["www"]["request"]["path"]
     assert_rotation_succeeds(simulation)
+
+
+def test_a_new_name_is_a_warning_until_it_is_provisioned(simulation, host):
+    warning = "rotate does not apply that change"
+    host.items["api"]["request"]["subject_alt_name"] = ["DNS:shop.example.com"]
+    outcome = simulation.run(Run("rotate"))
+    assert outcome.succeeded and warning in outcome.screen
+
+    assert simulation.run(Run("provision")).succeeded
+    assert warning not in simulation.run(Run("rotate")).screen

@@ -22,7 +22,7 @@ from ..._generation import key_file_warnings
 from ..._generation.key_plan import list_differences
 from ..._generation.store import AppliedDecision, ExistingKey, GeneratingStore, KeySpec, PlannedAction
 from ..._key_access import key_bundles, key_removal
-from ..._key_access.key_files import choose_next_protection
+from ..._key_access.key_files import choose_next_protection, explain_passphrase_change
 from ..._keys import availability, reference
 from ..._keys import file as key_file
 from ..._keys.generate import generate
@@ -74,7 +74,8 @@ class FileStorage(GeneratingStore):
             for directory in {os.path.dirname(spec.path) for spec in specs}:
                 safe_files.remove_abandoned_files(directory)
         has_passphrases = any(spec.passphrase for spec in specs)
-        return _map_all(self._read_existing_key, specs, has_passphrases)
+        with explain_passphrase_change():
+            return _map_all(self._read_existing_key, specs, has_passphrases)
 
     def _read_existing_key(self, spec: KeySpec) -> ExistingKey | None:
         """Read the key file at the desired path, or return None if it does not exist."""

@@ -19,6 +19,7 @@ from ..._key_access import key_bundles, key_removal
 from ..._key_access.key_files import (
     MAX_KEY_FILE_SIZE,
     choose_next_protection,
+    explain_passphrase_change,
     load_validated,
     path_in_errors,
     read_facts,
@@ -55,8 +56,9 @@ class FileRotation(RotatingStore):
                 "file itself"
             )
 
-        current = read_key(KeyLocation.of_item(item).normal_form, item["passphrase"])
-        successor = read_key(KeyLocation.of_item(item).locate_successor(item["rotation_dir"]), item["passphrase"])
+        with explain_passphrase_change():
+            current = read_key(KeyLocation.of_item(item).normal_form, item["passphrase"])
+            successor = read_key(KeyLocation.of_item(item).locate_successor(item["rotation_dir"]), item["passphrase"])
         if current is None:
             return None, successor
         is_keystore = current.facts.container == "pkcs12"
@@ -65,7 +67,8 @@ class FileRotation(RotatingStore):
                 f"{path}: a key in a keystore can be rotated only if it signs or authenticates, and certificate is the "
                 "same path"
             )
-        return replace(current, is_foreign=self._is_foreign(current)), successor
+        is_foreign = self._is_foreign(current)
+        return replace(current, is_foreign=is_foreign, has_other_access=_has_other_access(path, item)), successor
 
     def _is_foreign(self, current: StoredKey) -> bool:
         """Return whether another program generated the key: it has no usage mark, and no rotation removed that."""
@@ -157,6 +160,18 @@ def read_key(location: str, passphrase: str | None) -> StoredKey | None:
     return StoredKey(
         location, facts, rotation_files.read_modification_time(KeyLocation.parse(location).file or location)
     )
+
+
+def _has_other_access(path: str, item: KeyItem) -> bool:
+    """Return whether a key file lacks the mode, owner or group that its item declares."""
+    if not (item["mode"] or item["owner"] or item["group"]):
+        return False
+    file = safe_files.read_key_file(path, MAX_KEY_FILE_SIZE)
+    try:
+        mode = read_mode(item["mode"]) if item["mode"] else None
+        return file is not None and safe_files.needs_attribute_change(file, mode, item["owner"], item["group"])
+    except (OptionError, FileError):  # provisioning names the cause, which must not stop a renewal
+        return True
 
 
 def _try_read_key(path: str, passphrase: str | None) -> StoredKey | None:

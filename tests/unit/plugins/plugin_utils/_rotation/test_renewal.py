@@ -315,6 +315,72 @@ def test_a_due_key_that_the_inventory_lacks_is_named_and_provisioning_warns(site
     assert site.roles.warnings == []
 
 
+@pytest.mark.parametrize(
+    ("options", "request_options", "finding"),
+    [
+        ({}, {"subject_alt_name": ["DNS:shop.example.com"]}, "names or extensions"),
+        ({}, {"subject": "CN=shop"}, "names or extensions"),
+        ({"mode": "0640"}, {}, "mode, owner or group"),
+        ({"state": "absent"}, {}, "state: absent"),
+    ],
+)
+def test_a_change_that_makes_no_key_due_is_named_until_it_is_provisioned(site, options, request_options, finding):
+    item = site.item("www")
+    other = site.item("api", mode="0640")
+    site.provision(item, other)
+    item.update(options)
+    item["request"].update(request_options)
+
+    assert not site.rotate(item, other)["changed"]
+    (warning,) = site.roles.warnings
+    assert item["key"] in warning and finding in warning and "run the playbook provision" in warning
+
+    assert site.provision(item, other)["changed"]
+    site.rotate(item, other)
+    assert site.roles.warnings == []
+
+
+def test_a_change_that_the_rotation_applies_is_not_named(site):
+    item = site.item("www")
+    site.provision(item)
+    item["mode"] = "0640"
+    item["request"]["subject"] = "CN=shop"
+    assert list_outcomes(site.replace(item)) == {"www": "rotated"}
+    warnings = site.roles.warnings
+    site.rotate(item)
+    assert not [warning for warning in warnings + site.roles.warnings if "playbook provision" in warning]
+
+
+def test_a_name_that_another_tools_certificate_lacks_is_named(site):
+    item = site.estate.plant("www", *TLS)
+    site.rotate(item)
+    assert site.roles.warnings == []
+    item["request"]["subject_alt_name"] = ["DNS:shop.example.com"]
+    site.rotate(item)
+    (warning,) = site.roles.warnings
+    assert "names or extensions" in warning
+
+
+def test_a_mistake_in_the_item_of_a_key_that_is_not_due_is_only_a_warning(site):
+    item = site.item("www")
+    site.provision(item)
+    item["request"]["subject_alt_name"] = ["IP:shop"]
+    assert not site.rotate(item).get("failed")
+    (warning,) = site.roles.warnings
+    assert "cannot be compared" in warning and "subject_alt_name" in warning
+
+
+def test_another_passphrase_is_refused_with_the_way_to_change_one(site):
+    encrypted = site.item("www", passphrase="first example phrase")
+    plain = site.item("api")
+    site.provision(encrypted, plain)
+    for item in (encrypted, plain):
+        item["passphrase"] = "second example phrase"
+        with pytest.raises(KeyopsError, match="first re-encrypt the file"):
+            site.provision(item)
+    assert "first re-encrypt the file" in site.rotate(encrypted)["msg"]
+
+
 def test_the_crl_is_renewed_when_no_key_is_due(site, advance):
     site.issuer["authority"].update(crl_url="http://ca.example.com/crl.der", days=90)
     item = site.item("www")
