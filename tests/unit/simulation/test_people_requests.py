@@ -4,6 +4,7 @@
 
 """Limit the requests to a vault server that one more person adds to each run, with each duty's own policy."""
 
+from contextlib import contextmanager
 from unittest import mock
 
 import pytest
@@ -48,38 +49,42 @@ class Station:
         return {**counts, "status": self.count("status")}
 
 
-@pytest.fixture
-def station(tmp_path, monkeypatch):
+@pytest.fixture(autouse=True)
+def _keep_the_cache(monkeypatch):
     monkeypatch.setattr(read_cache, "MAX_AGE", 3600)  # the counts must not depend on the machine's load
-    with Cluster(tmp_path / "cluster", 1) as cluster:
-        created = Station(tmp_path / "fleet", openbao_duties.Server(cluster, []))
-        created.firm.hire(GROUP)
-        assert 0 < created.count() <= 57 * GROUP
-        yield created
 
 
-def test_one_more_person_adds_few_requests(station):
-    station.count_events()  # the first departure and the first loss add costs of their own
-    few = station.count_events()
-    station.firm.hire(GROUP)
-    station.count()
+@contextmanager
+def start_firm(directory, people):
+    """Yield a station with a vault of its own, because earlier departures and orders have costs too."""
+    directory.mkdir()
+    with Cluster(directory / "cluster", 1) as cluster:
+        station = Station(directory / "fleet", openbao_duties.Server(cluster, []))
+        station.firm.hire(people)
+        assert 0 < station.count() <= 57 * people
+        yield station
 
-    many = station.count_events()
+
+def test_one_more_person_adds_few_requests(tmp_path):
+    with start_firm(tmp_path / "few", GROUP) as station:
+        few = station.count_events()
+    with start_firm(tmp_path / "many", 2 * GROUP) as station:
+        many = station.count_events()
 
     added = {name: (many[name] - few[name]) / GROUP for name in LIMITS}
     assert all(0 < added[name] <= limit for name, limit in LIMITS.items()), added
 
 
 @pytest.mark.full
-def test_renewals_add_no_request_for_each_person(station):
-    station.count_events()
-    before = station.count_events()
-    for _renewal in range(3):
-        station.firm.take_files()
-        station.firm.renew_everyone()
-        assert station.count() > 30 * GROUP
-
-    after = station.count_events()
+def test_renewals_add_no_request_for_each_person(tmp_path):
+    with start_firm(tmp_path / "new", GROUP) as station:
+        before = station.count_events()
+    with start_firm(tmp_path / "renewed", GROUP) as station:
+        for _renewal in range(3):
+            station.firm.take_files()
+            station.firm.renew_everyone()
+            assert station.count() > 30 * GROUP
+        after = station.count_events()
 
     for name in ("nothing to do", "one joiner"):  # the other runs also read the person's own former keys
         assert after[name] - before[name] < GROUP, (before, after)
