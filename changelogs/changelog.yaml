@@ -1138,11 +1138,11 @@ releases:
       - rotate - ``keyops_rotation is changed`` and ``keyops_rotation.instructions``
         cover all passes of a run. An idle pass overwrote them.
       - rotate - a CA whose only member is down still renews its CRL.
-      - rotate - on a shared HSM, a service that the run had already notified of another
-        change is notified again after the switch. It could keep the old key.
       - rotate - an ACME order still names the certificate that it replaces after
         a rate limit, or if renewal information was unavailable. The manual says how
         often to run for ``shortlived``.
+      - rotate - on a shared HSM, a service that the run had already notified of another
+        change is notified again after the switch. It could keep the old key.
       - rotate - only warns of an absent card or token whose keys have no services
         and nothing to renew.
       - rotate, audit, compromise - an offline root's host is not required when a
@@ -1282,3 +1282,176 @@ releases:
         name: people
         namespace: null
     release_date: '2027-01-02'
+  1.5.0:
+    changes:
+      bugfixes:
+      - compromise - the report on a compromised host names the old keys that it could
+        use on a shared HSM, even those from before it joined.
+      - compromise, retire_host - a run that publishes the revocation of a killed
+        one notes it in the vault, so that a CA with lost records no longer drops
+        it.
+      - issuer adcs - a request whose certificate was revoked is final, and no longer
+        waits for approval.
+      - key_certificate, provision, rotate, people - a mail certificate without dataEncipherment
+        or nonRepudiation causes no warning.
+      - key_export, people - only a key's current certificate has its ``localKeyID``,
+        because Apple's importer keeps only the last one that has it.
+      - people - ``--check`` predicts a policy's refusal of the CA's key, and no longer
+        fails after a recovery request has expired.
+      - people - a file without a column for departures lets nobody return, and another
+        case of a name gives no new keys.
+      - people - a file's name has the person's address or none. It had ``anna-berg@``
+        for ``anna_berg@``, which may be someone else's.
+      - people - a key whose archive is written off, destroyed or frozen is replaced,
+        and its certificate leaves the address book.
+      - people - a lost device also ends the person's keys from before the list, including
+        those of ``former_owners``.
+      - people - a person gets new keys if the chain in their file leads to a stolen
+        root, even if a new root has certified the same intermediate.
+      - people - a person whose notes are all damaged no longer stops every run.
+      - people - a renewal waits, with a warning, while the CA's own expiry allows
+        no later certificate.
+      - people - a repeated order for a device also covers the keys of a former owner
+        who was named after its first run.
+      - people - a repeated order that has finished says so.
+      - people - a waiting file for a former name or address is withdrawn, and its
+        new certificates are revoked.
+      - people - an entry that is added while a delivery waits for its CA joins that
+        delivery.
+      - people - an undelivered key whose receipt a killed run has not written no
+        longer blocks its person.
+      - people - changing or removing one entry keeps the other keys of an unfinished
+        delivery, with their certificates and pending requests.
+      - people - departures and orders revoke even if no file can be delivered, or
+        the station is down.
+      - people - never revokes the certificate of a server or a CA, or a key of another
+        owner that a person's note names.
+      - people - new certificates have the addresses as the list spells them, and
+        not in lower case. Nobody gets new keys for that.
+      - people - rows that take other people's addresses, or that another station's
+        list contradicts, are not applied until ``keyops_people_confirm`` names them.
+      - people - the address book keeps a usable certificate until the page of its
+        successor has been taken too.
+      - people, compromise - a departure no longer warns of a key that was recovered
+        into a directory or for a new device, once a run has removed it.
+      - people, rotate - the CRLs that delivered certificates need are renewed, also
+        those of a root and of a former issuer that is still declared. The CRL of
+        a CA that served only people expired.
+      - people, status - a revocation whose CRL the CA withholds stays open until
+        the CRL lists it.
+      - provision, certify, rotate - an issuer's tasks run after the certificates
+        of the host's earlier issuers are installed, as in 1.3.0.
+      - provision, certify, rotate - with DNS-01, a host orders only after the previous
+        one is validated, as in 1.3.0, so hosts with the same names reuse authorizations.
+      - provision, rotate - ``ca_file`` and ``crl_file`` keep a CA's former key while
+        a delivered certificate needs it, and ``crl_file`` covers the issuers in ``keyops_people_keys``.
+      - provision, rotate - each call of the role asks the CAs again. A repeated play
+        could get the CRL of its first run, so that a server accepted a revoked client.
+      - roles - ``omit`` in ``module_defaults`` works again before ansible-core 2.19.
+      - roles and modules - with a JSON callback, progress lines go to standard error.
+        The notice that a CA has failed is now a warning.
+      - rotate - ``--check`` no longer fails for a CA whose missing certificate the
+        run would obtain.
+      - rotate - with ``any_errors_fatal`` or ``max_fail_percentage``, a host that
+        is down no longer ends the play between another host's switch and its handlers.
+      - status, audit - they report the CAs and CRLs of people's certificates, and
+        of those delivered through ``keyops_exports``.
+      minor_changes:
+      - compromise, retire_host, people - a CA that the inventory still declares revokes
+        its certificates, even if it is no longer an issuer.
+      - csr - if ``subject_alt_name`` begins with an email address, so does a new
+        CSR. An existing one stays.
+      - documentation - the how-to "Change a key" shows how to add a name, change
+        a passphrase, and stop managing a key. Issuers, your own CA, CRLs, token devices,
+        shared HSMs and the removal of keys have reference pages of their own.
+      - issuer adcs - a denial has the CA's status code, and a remedy if the key is
+        too small or the account may not enrol.
+      - keyops-agent - a letter about several people needs one passphrase prompt,
+        and ``--leave-out`` skips a person.
+      - people - ``--diff`` shows what each changed row means, and every return is
+        a warning.
+      - people - ``examples/people`` is a repository to copy. Its nightly play mails
+        each waiting file and publishes the address book to LDAP, and its CA answers
+        OCSP. It was tested with Thunderbird.
+      - people - ``keyops_people_columns`` maps the list's columns to an export's
+        headers or a directory's attributes. It can join a name, and read an account's
+        status as a departure.
+      - people - ``keyops_people_page_text`` replaces the page's steps with your own
+        text.
+      - people - ``waiting.csv`` and ``waiting.json`` in ``keyops_people_dir`` say
+        where each waiting file and page goes.
+      - people - after a lost device, the page and the summary say to send colleagues
+        a signed message.
+      - people - an order for several people gives each recovery agent one letter
+        and one code, and the operator one command to repeat. Older versions of ``keyops-agent``
+        answer the single letters, with each printed request ID as the code.
+      - people - client certificates have the user principal name, if ``keyops_people_columns``
+        maps ``upn``.
+      - people - each file has its chain up to the root. Its page has that root's
+        fingerprint, from ``keyops_trusted_roots`` or the issuer, the serial numbers
+        of the certificates to select, and only the steps that apply.
+      - people - notes have the format ``keyops-person/2``, which 1.4.0 cannot read.
+        Upgrade all controllers of a vault before one of them runs ``people``.
+      - people - the error for an address in two rows says how to list a shared mailbox.
+      - people - the list may have ``proxyAddresses``, placeholders for no end, and
+        dates whose order their column settles.
+      - people - the order ``keyops_people_add_device`` serves a phone or a second
+        computer, and revokes nothing.
+      - people - the profile ``mobile`` gives each key its own file, with one page
+        for all. ``keyops_people_profile`` sets the list's default profile.
+      - people - the run and the agents' letters warn if a requested key was certified
+        for an address that is now another person's.
+      - people - warn once if new certificates name neither a CRL nor an OCSP responder,
+        or last less than 180 days.
+      - people - warnings name an unread status or last day, a last row that looks
+        cut off, and garbled or overlong names.
+      - people - warns before the help desk's certificate expires, of waiting pages
+        for its former key, and of delivered keys that a restored vault lacks.
+      - people playbook - sets the job artifact ``keyops_result``, with the totals
+        and each person's problem.
+      - people, status - far fewer requests to a vault server. Run the playbook ``vault``
+        again, which lets the archiver list ``freezes/`` and ``destroyed/``; until
+        then, each key is looked up by itself.
+      - people, status - name the people who have certificates of a former CA. ``keyops_rotate_before``
+        moves them to the present one.
+      - provision, rotate - the error for a wrong passphrase says how to change one.
+      - roles - the description of ``keyops_keys`` refers to the options in ``docs/reference/keys.md``,
+        instead of repeating their names.
+      - rotate - warn of a key in use whose archive is written off, destroyed or frozen.
+      - rotate - warn of changed names, changed permissions and ``state=absent``,
+        which only ``provision`` applies to a key that is not due.
+      - status - a delivered certificate whose key has such an archive has the state
+        ``unrecoverable``.
+      release_summary: People's key files now work in their mail programs, also on
+        a second device, and their certificates get the same revocations, CRLs and
+        checks as those of servers. The playbook ``people`` reads HR exports, holds
+        back slips in the list, and makes far fewer requests to the vault. To upgrade
+        from 1.4.0, run ``vault`` (for a vault server) and then ``provision``.
+      security_fixes:
+      - key_certificate, provision, rotate, people - if a CA certifies an archived
+        key for signing, the run raises an alarm, freezes the key and names the certificate
+        to revoke. Before, the key was used once the CA was corrected. ``people``
+        also replaces such keys that it has already delivered.
+    fragments:
+    - adcs-templates.yml
+    - add-device.yml
+    - certificates-in-use.yml
+    - change-a-key.yml
+    - joint-letters.yml
+    - late-revocations.yml
+    - names-in-certificates.yml
+    - old-keys-on-shared-hsm.yml
+    - people-example.yml
+    - people-pages.yml
+    - people-requests.yml
+    - people-result.yml
+    - release.yml
+    - removed-recovered-copies.yml
+    - revocations.yml
+    - roles-in-own-plays.yml
+    - roles-link-to-key-options.yml
+    - slips-in-the-list.yml
+    - staff-exports.yml
+    - unfit-keys.yml
+    - waiting-deliveries.yml
+    release_date: '2027-01-03'
