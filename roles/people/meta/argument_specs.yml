@@ -25,6 +25,7 @@ argument_specs:
           - The columns C(enabled), C(disabled) and C(upn) are read only if they are mapped.
         type: dict
         default: {}
+        version_added: 1.5.0
       keyops_people_keys:
         description: The keys of each person. An entry takes those options of C(keyops_keys) that describe a key and its certificate.
         type: list
@@ -61,6 +62,7 @@ argument_specs:
         description: IDs whose rows are right, although they have other people's addresses or contradict another station. Give it for one run.
         type: list
         elements: str
+        version_added: 1.5.0
       keyops_people_resend:
         description: IDs or addresses of people whose file or password never arrived. They get new keys.
         type: list
@@ -76,6 +78,7 @@ argument_specs:
         type: list
         elements: str
         default: []
+        version_added: 1.5.0
       keyops_people_lost_device:
         description: Like C(keyops_people_new_device), but all earlier keys are also banned and revoked.
         type: list
