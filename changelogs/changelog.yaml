@@ -1298,9 +1298,9 @@ releases:
         because Apple's importer keeps only the last one that has it.
       - people - ``--check`` predicts a policy's refusal of the CA's key, and no longer
         fails after a recovery request has expired.
-      - people - a file without a column for departures lets nobody return, and another
-        case of a name gives no new keys.
-      - people - a file's name has the person's address or none. It had ``anna-berg@``
+      - people - a file without a column for departures no longer reinstates leavers,
+        and a change in the capitalization of a name gives no new keys.
+      - people - a new file's name has the person's address or none. It had ``anna-berg@``
         for ``anna_berg@``, which may be someone else's.
       - people - a key whose archive is written off, destroyed or frozen is replaced,
         and its certificate leaves the address book.
@@ -1368,8 +1368,8 @@ releases:
         too small or the account may not enrol.
       - keyops-agent - a letter about several people needs one passphrase prompt,
         and ``--leave-out`` skips a person.
-      - people - ``--diff`` shows what each changed row means, and every return is
-        a warning.
+      - people - ``--diff`` shows what each changed row means, and a warning names
+        each leaver who returns.
       - people - ``examples/people`` is a repository to copy. Its nightly play mails
         each waiting file and publishes the address book to LDAP, and its CA answers
         OCSP. It was tested with Thunderbird.
@@ -1393,8 +1393,8 @@ releases:
       - people - notes have the format ``keyops-person/2``, which 1.4.0 cannot read.
         Upgrade all controllers of a vault before one of them runs ``people``.
       - people - the error for an address in two rows says how to list a shared mailbox.
-      - people - the list may have ``proxyAddresses``, placeholders for no end, and
-        dates whose order their column settles.
+      - people - the list may have ``proxyAddresses``, placeholders for no last day, and
+        dates with the day or the month first, if their column shows which.
       - people - the order ``keyops_people_add_device`` serves a phone or a second
         computer, and revokes nothing.
       - people - the profile ``mobile`` gives each key its own file, with one page
@@ -1403,7 +1403,7 @@ releases:
         for an address that is now another person's.
       - people - warn once if new certificates name neither a CRL nor an OCSP responder,
         or last less than 180 days.
-      - people - warnings name an unread status or last day, a last row that looks
+      - people - warnings name an unmapped column with a status or last day, a last row that looks
         cut off, and garbled or overlong names.
       - people - warns before the help desk's certificate expires, of waiting pages
         for its former key, and of delivered keys that a restored vault lacks.
@@ -1420,18 +1420,14 @@ releases:
       - rotate - warn of a key in use whose archive is written off, destroyed or frozen.
       - rotate - warn of changed names, changed permissions and ``state=absent``,
         which only ``provision`` applies to a key that is not due.
-      - status - a delivered certificate whose key has such an archive has the state
-        ``unrecoverable``.
-      release_summary: People's key files now work in their mail programs, also on
-        a second device, and their certificates get the same revocations, CRLs and
-        checks as those of servers. The playbook ``people`` reads HR exports, holds
-        back slips in the list, and makes far fewer requests to the vault. To upgrade
-        from 1.4.0, run ``vault`` (for a vault server) and then ``provision``.
-      security_fixes:
-      - key_certificate, provision, rotate, people - if a CA certifies an archived
-        key for signing, the run raises an alarm, freezes the key and names the certificate
-        to revoke. Before, the key was used once the CA was corrected. ``people``
-        also replaces such keys that it has already delivered.
+      - status - a delivered certificate has the state ``unrecoverable`` if its key's
+        archive is written off, destroyed or frozen.
+      release_summary: People get what they need to set up encrypted mail, which was
+        tested with Thunderbird, and their certificates get the same revocations,
+        CRLs and checks as those of servers. The playbook ``people`` serves further
+        devices, reads HR exports, holds back suspicious rows, and makes far fewer
+        requests to the vault. To upgrade from 1.4.0, install this release on all
+        controllers of a vault, and run ``vault`` (for a vault server) and then ``provision``.
     fragments:
     - adcs-templates.yml
     - add-device.yml

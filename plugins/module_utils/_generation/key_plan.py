@@ -171,10 +171,12 @@ def _explain_mismatch(spec: KeySpec, existing: ExistingKey, differences: str) ->
             f"To use this key, give its item usage: {existing.usage}, or a purpose with that usage. "
             "For a new key, change the path"
         )
+    replacement = "full_idempotence replaces it"
+    if list_differences(spec, existing):
+        replacement = "partial_idempotence and full_idempotence replace it"
     message = (
         f"{spec.key}: the existing key does not match: {differences}. It is not overwritten. "
-        f"{offer(correction, 'correct')}; regenerate: never keeps it as it is, "
-        "partial_idempotence and full_idempotence replace it"
+        f"{offer(correction, 'correct')}; regenerate: never keeps it as it is, {replacement}"
     )
     if existing.file and spec.passphrase is not None and not existing.encrypted:
         message += f". {HOW_TO_REENCRYPT}"

@@ -113,8 +113,8 @@ class InspectionRow(CurrentCertificate):
     archived: str | None
     #: The key file has no usage attribute, so another program generated it.
     foreign: bool
-    #: The key file lacks the declared mode, owner or group.
-    has_other_access: bool
+    #: The key file lacks the declared permissions or passphrase.
+    has_other_protection: bool
     #: Whether its certificate or CSR exists. For a missing key, that shows that there was one.
     has_public_files: bool
     #: A switch to the successor has started, and the services have not been notified.

@@ -75,7 +75,7 @@ def build_row(store: RotatingStore, rotation: Rotation, state_dir: str, warnings
         "modified": modified,
         **rotation_certificates.describe_current(item, key_id, state_dir),
         "foreign": current is not None and current.is_foreign,
-        "has_other_access": current is not None and current.has_other_access,
+        "has_other_protection": current is not None and current.has_other_protection,
         "has_public_files": rotation_certificates.has_public_files(item),
         "begun": rotation.pending_switch is not None,
         "old_key_id": switch.old_key_id if switch else None,

@@ -34,7 +34,7 @@ class StoredKey:
     Attributes:
         modified: When it was written, in UTC; None if the store does not record that.
         is_foreign: Whether another program is known to have generated the key in use.
-        has_other_access: Whether the file of the key in use lacks the declared mode, owner or group.
+        has_other_protection: Whether the file of the key in use lacks the declared permissions or passphrase.
         reason_to_keep: Why a predecessor may have encrypted data, if only its store can know that.
     """
 
@@ -42,7 +42,7 @@ class StoredKey:
     facts: KeyFacts
     modified: str | None = None
     is_foreign: bool = False
-    has_other_access: bool = False
+    has_other_protection: bool = False
     reason_to_keep: str | None = None
 
     def find_usage(self, declared_usage: str | None) -> str | None:

@@ -27,7 +27,7 @@ _INSPECTION_FIELDS = {
     "begun": bool,
     "needs_archive": bool,
     "foreign": bool,
-    "has_other_access": bool,
+    "has_other_protection": bool,
     "has_public_files": bool,
     "is_restored": bool,
     "has_fixed_name": bool,

@@ -19,6 +19,9 @@ from .planned_keys import PlannedKey
 from .rotation_items import RotationItems
 from .rotation_state import RotationState
 
+_REMEDY = "rotate does not apply that change; run the playbook provision"
+_REMEDY_WITHOUT_ISSUER = f"{_REMEDY}, have your CA sign the key's CSR, and install that certificate"
+
 
 def list_absent_files(state: RotationState) -> list[str]:
     """Return, in the first task of an ordinary run, the key files whose items have ``state: absent``."""
@@ -31,17 +34,16 @@ def warn(state: RotationState, unremoved: Iterable[str]) -> None:
     """Warn once in a run, except in an incident. ``unremoved`` has the keys that exist despite ``state: absent``."""
     if not state.progress.is_first or state.criteria.compromised:
         return
-    findings = [(key, "its item has state: absent") for key in unremoved]
+    findings = [f"{key}: its item has state: absent. {_REMEDY}" for key in unremoved]
     for planned in state.select(NextStep.NONE, NextStep.CERTIFY):
-        if planned.row["has_other_access"]:
-            findings.append((planned.key, "its file lacks the mode, owner or group of its item"))
+        key = planned.key
+        if planned.row["has_other_protection"]:
+            findings.append(f"{key}: its file lacks the mode, owner, group or passphrase of its item. {_REMEDY}")
         difference = _compare_request(state.items, planned) if planned.plan.state == "current" else None
         if difference:
-            findings.append((planned.key, difference))
-
-    for key, finding in findings:
-        warning = f"{state.host.name}: {key}: {finding}. rotate does not apply that change; run the playbook provision"
-        state.warnings.append(escape_controls(warning))
+            remedy = _REMEDY if state.items.get_issuer(key) else _REMEDY_WITHOUT_ISSUER
+            findings.append(f"{key}: {difference}. {remedy}")
+    state.warnings += [escape_controls(f"{state.host.name}: {finding}") for finding in findings]
 
 
 def _compare_request(items: RotationItems, planned: PlannedKey) -> str | None:

@@ -246,7 +246,7 @@ def _find_certificate_objection(spec: KeySpec, existing: ExistingKey) -> str | N
     if not spec.certificate:
         return "if it has a certificate, give its path as certificate"
     if not os.path.exists(spec.certificate):
-        return f"its certificate {spec.certificate} does not exist: correct the option certificate"
+        return f"its certificate {spec.certificate} does not exist: install it, or correct the option certificate"
     # Not at the top: keys that this collection has generated store their usage.
     from ..._certification import certificate_files
     from ..._usage import usages

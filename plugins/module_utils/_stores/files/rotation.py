@@ -13,7 +13,7 @@ import os
 from dataclasses import replace
 
 from ..._certification import certificate_files
-from ..._errors import FileError, KeyUnreadable, OptionError
+from ..._errors import FileError, KeyUnreadable, OptionError, WrongPassphrase
 from ..._fs import safe_files
 from ..._key_access import key_bundles, key_removal
 from ..._key_access.key_files import (
@@ -25,6 +25,7 @@ from ..._key_access.key_files import (
     read_facts,
     read_mode,
 )
+from ..._keys import file as key_file
 from ..._keys import reference
 from ..._protocol.key_rotation import KeyItem
 from ..._remedies import offer
@@ -68,7 +69,8 @@ class FileRotation(RotatingStore):
                 "same path"
             )
         is_foreign = self._is_foreign(current)
-        return replace(current, is_foreign=is_foreign, has_other_access=_has_other_access(path, item)), successor
+        has_other_protection = _has_other_protection(path, item, is_keystore)
+        return replace(current, is_foreign=is_foreign, has_other_protection=has_other_protection), successor
 
     def _is_foreign(self, current: StoredKey) -> bool:
         """Return whether another program generated the key: it has no usage mark, and no rotation removed that."""
@@ -80,7 +82,14 @@ class FileRotation(RotatingStore):
         """Return the files whose names end in the first digits of their own key ID, and warn of similar files."""
         keys = []
         for path, base_path in rotation_files.list_predecessor_candidates(rotation.item):
-            key = _try_read_key(path, rotation.item["passphrase"])
+            try:
+                with explain_passphrase_change():
+                    key = read_key(path, rotation.item["passphrase"])
+            except WrongPassphrase as error:
+                warnings.append(f"{error}. It is named like an old key of {rotation.location}, and is left alone")
+                continue
+            except (KeyUnreadable, FileError):
+                key = None
             if key and path == build_predecessor_name(base_path, key.facts.key_id):
                 keys.append(key)
                 continue
@@ -162,24 +171,20 @@ def read_key(location: str, passphrase: str | None) -> StoredKey | None:
     )
 
 
-def _has_other_access(path: str, item: KeyItem) -> bool:
-    """Return whether a key file lacks the mode, owner or group that its item declares."""
-    if not (item["mode"] or item["owner"] or item["group"]):
+def _has_other_protection(path: str, item: KeyItem, is_keystore: bool) -> bool:
+    """Return whether a key file lacks the mode, owner, group or passphrase that its item declares."""
+    if not (item["mode"] or item["owner"] or item["group"] or item["passphrase"]):
         return False
     file = safe_files.read_key_file(path, MAX_KEY_FILE_SIZE)
+    if file is None:
+        return False
+    if item["passphrase"] and not (is_keystore or key_file.is_encrypted(file.content)):
+        return True
     try:
         mode = read_mode(item["mode"]) if item["mode"] else None
-        return file is not None and safe_files.needs_attribute_change(file, mode, item["owner"], item["group"])
+        return safe_files.needs_attribute_change(file, mode, item["owner"], item["group"])
     except (OptionError, FileError):  # provisioning names the cause, which must not stop a renewal
         return True
-
-
-def _try_read_key(path: str, passphrase: str | None) -> StoredKey | None:
-    """Return the key in a file; None if it is not a file, is not a key, or has another passphrase."""
-    try:
-        return read_key(path, passphrase)
-    except (KeyUnreadable, FileError):
-        return None
 
 
 def _mark_ssh_keys(keys: list[StoredKey], item: KeyItem) -> list[StoredKey]:

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 from ..._archiving.store import SealingJob, SealingStore
 from ..._errors import KeyNotFound, KeyopsError, OptionError, StateError
+from ..._key_access.key_files import explain_passphrase_change
 from ..._key_access.key_reader import KeyReader
 from ..._keys import reference
 from ..._model import KeyFacts
@@ -69,9 +70,10 @@ class KeyFiles(SealingStore):
         for stem in dict.fromkeys(stems):
             for path in self._list_directory(os.path.dirname(stem)).get(stem, ()):
                 try:
-                    facts = self._old_key_reader.read_facts(path, item["passphrase"])
+                    with explain_passphrase_change():
+                        facts = self._old_key_reader.read_facts(path, item["passphrase"])
                 except KeyopsError as error:
-                    warnings.append(f"an old key is not archived to the current groups: {error}")
+                    warnings.append(f"an old key cannot be read, so its archive is not checked or updated: {error}")
                     continue
                 if facts is not None and path == build_predecessor_name(stem, facts.key_id):
                     yield path, facts.key_id

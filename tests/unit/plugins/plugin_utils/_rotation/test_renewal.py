@@ -320,7 +320,7 @@ def test_a_due_key_that_the_inventory_lacks_is_named_and_provisioning_warns(site
     [
         ({}, {"subject_alt_name": ["DNS:shop.example.com"]}, "names or extensions"),
         ({}, {"subject": "CN=shop"}, "names or extensions"),
-        ({"mode": "0640"}, {}, "mode, owner or group"),
+        ({"mode": "0640"}, {}, "mode, owner, group"),
         ({"state": "absent"}, {}, "state: absent"),
     ],
 )
@@ -358,7 +358,10 @@ def test_a_name_that_another_tools_certificate_lacks_is_named(site):
     item["request"]["subject_alt_name"] = ["DNS:shop.example.com"]
     site.rotate(item)
     (warning,) = site.roles.warnings
-    assert "names or extensions" in warning
+    assert "names or extensions" in warning and "have your CA sign" not in warning
+    site.rotate({**item, "issuer": False})
+    (warning,) = site.roles.warnings
+    assert "have your CA sign" in warning
 
 
 def test_a_mistake_in_the_item_of_a_key_that_is_not_due_is_only_a_warning(site):
@@ -376,9 +379,23 @@ def test_another_passphrase_is_refused_with_the_way_to_change_one(site):
     site.provision(encrypted, plain)
     for item in (encrypted, plain):
         item["passphrase"] = "second example phrase"
-        with pytest.raises(KeyopsError, match="first re-encrypt the file"):
+        with pytest.raises(KeyopsError, match="first re-encrypt the file") as refusal:
             site.provision(item)
+        assert "partial_idempotence" not in str(refusal.value)  # it would keep the key
     assert "first re-encrypt the file" in site.rotate(encrypted)["msg"]
+    site.rotate(plain)
+    assert any("passphrase of its item" in warning for warning in site.roles.warnings)
+
+
+def test_an_old_key_with_the_former_passphrase_is_named_with_the_way_to_change_it(site):
+    item = site.item("www", passphrase="first example phrase", old_keys="keep")
+    site.provision(item)
+    site.rotate(item, key_ids=[site.rotate(item)["results"][0]["key_id"]])
+    passphrase = item.pop("passphrase").encode()
+    Path(item["key"]).write_bytes(story.openssl("pkey", "-in", item["key"], "-passin", "stdin", stdin=passphrase))
+    site.rotate(item)
+    (warning,) = site.roles.warnings
+    assert "first re-encrypt the file" in warning and "named like an old key" in warning
 
 
 def test_the_crl_is_renewed_when_no_key_is_due(site, advance):
