@@ -38,14 +38,14 @@ approvals/handover/k/OWN/    -   RML      CRML  RML     RMLD      CRML
 approvals/replacement/k/OTHER/ - RML      RML   RML     RMLD      CRML
 events/                 CRML     CRML     CRML  CRML    CRML      CRML
 signing/                CRML     -        RM    CRML    -         CRML
-freezes/k/              CRM      RM       RM    CRML    RM        CRML
+freezes/k/              CRML     RM       RM    CRML    RM        CRML
 lifts/k/f/OWN/          RM       RM       CRM   RML     -         CRML
 lifts/k/f/OTHER/        RM       RM       RM    RML     -         CRML
 deliveries/o/           CM       RML      -     ML      -         CRML
 deposits/g/             -        -        -     RML     ML        CRML
 decisions/              RM       CRM      RM    RML     RM        CRML
 holds/k/                RM       CRM      RM    RML     RM        CRML
-destroyed/              RM       RM       RM    RML     CRM       CRML
+destroyed/              RML      RM       RM    RML     CRM       CRML
 elsewhere/              -        -        -     -       -         -
 """
 DUTIES, *_ROWS = [line.split() for line in _TABLE.replace("OWN", OWN).replace("OTHER", OTHER).strip().splitlines()]

@@ -181,6 +181,7 @@ def _has_other_protection(path: str, item: KeyItem, is_keystore: bool) -> bool:
     if item["passphrase"] and not (is_keystore or key_file.is_encrypted(file.content)):
         return True
     try:
+        rotation_obstacles.check_accounts(item)
         mode = read_mode(item["mode"]) if item["mode"] else None
         return safe_files.needs_attribute_change(file, mode, item["owner"], item["group"])
     except (OptionError, FileError):  # provisioning names the cause, which must not stop a renewal

@@ -50,8 +50,7 @@ def _check_access(item: KeyItem, file: safe_files.ExistingFile) -> None:
     if mode is None and file.mode & stat.S_IROTH:
         raise OptionError(key_file_warnings.explain_public_mode(file.mode))
 
-    _check_account_exists("owner", item["owner"], pwd.getpwnam)
-    _check_account_exists("group", item["group"], grp.getgrnam)
+    check_accounts(item)
     file_owners.check_may_chown(*file_owners.find_owner_ids(item["owner"], item["group"]))
 
     protection = choose_next_protection(file, mode, item["owner"], item["group"])
@@ -64,6 +63,12 @@ def _check_access(item: KeyItem, file: safe_files.ExistingFile) -> None:
         raise FileError(
             f"this user cannot give the new key its group {file.group}; use become, or give another as group"
         )
+
+
+def check_accounts(item: KeyItem) -> None:
+    """Raise FileError if the owner or the group of an item does not exist."""
+    _check_account_exists("owner", item["owner"], pwd.getpwnam)
+    _check_account_exists("group", item["group"], grp.getgrnam)
 
 
 def _check_account_exists(option: str, name: str | None, get_entry: Callable[[str], object]) -> None:
