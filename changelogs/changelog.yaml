@@ -1428,6 +1428,11 @@ releases:
         devices, reads HR exports, holds back suspicious rows, and makes far fewer
         requests to the vault. To upgrade from 1.4.0, install this release on all
         controllers of a vault, and run ``vault`` (for a vault server) and then ``provision``.
+      security_fixes:
+      - key_certificate, provision, rotate, people - if a CA certifies an archived
+        key for signing, the run raises an alarm, freezes the key and names the certificate
+        to revoke. Before, the key was used once the CA was corrected. ``people``
+        also replaces such keys that it has already delivered.
     fragments:
     - adcs-templates.yml
     - add-device.yml
