@@ -34,6 +34,8 @@ MEANT = {
 }
 #: A role's spec only validates a variable. This one still takes a dictionary, and the string self_signed as well.
 WIDENED = "/main/keyops_issuer/type was 'dict' and is 'raw'"
+#: A name that begins with an underscore is not promised (CONTRIBUTING.md, Versioning and deprecation).
+PRIVATE_MODULE = "/modules/_"
 
 
 def broken(released: object, present: object, place: str = "") -> Iterator[str]:
@@ -67,7 +69,7 @@ def _present() -> dict:
 def test_a_play_finds_all_that_it_used(release: Path, present: dict) -> None:
     meant = MEANT if release.stem == "a03f6f0" else {}
     missing = [line for line in broken(json.loads(release.read_text()), present) if line.split(" ")[0] not in meant]
-    missing = [line for line in missing if not line.endswith(WIDENED)]
+    missing = [line for line in missing if not (line.endswith(WIDENED) or line.startswith(PRIVATE_MODULE))]
     assert not missing, "\n".join(missing)
 
 
