@@ -20,6 +20,7 @@ from vaults.openbao_cluster import Cluster
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import STEPS
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import request_letters
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from keyops_agent import cli
 
@@ -105,6 +106,30 @@ def recover(post: Post) -> None:
     assert_recovery_with(post, "dora")
 
 
+def recover_several(post: WindowsPost) -> None:
+    firm = post.firm
+    key_ids = [archive_for(post, NAME, "dora"), firm.archive("mail2")]
+    station = firm.scene.machine("station")
+    for suffix in ("key", "pem"):
+        shutil.copy(firm.people["dora"].folder.parent / f"officer.{suffix}", station.folder / f"requester.{suffix}")
+    requests = {}
+    for key_id in key_ids:
+        keys = [{"key_id": key_id, "key": str(station.folder / f"{key_id}.key")}]
+        requests[key_id] = firm.scene.ask(station, [], "owner", keys=keys, letters=True)
+    post.codes["the requester"] = spoken_code.format_code(spoken_code.hash_requests(requests.values()))
+    with open_vault({"path": str(firm.path)}) as vault:
+        request_letters.write_joint(vault, list(requests.values()), None, False)
+
+    letters = set(post.outbox.parent.glob("joint/*"))
+    for_dora = {letter for letter in letters if letter.name.startswith("dora")}
+    post.deliver(post.answer(sorted(for_dora)).replies)
+    post.answer_all({"results": [{"agent": NAME, "step": post.step, "files": sorted(letters - for_dora)}]})
+
+    for host, key_id in zip(("mail1", "mail2"), key_ids):
+        firm.scene.recover(station, requests[key_id], key_id, f"{key_id}.key", letters=True)
+        assert (station.folder / f"{key_id}.key").read_bytes() == (firm.directory / host / "mail.key").read_bytes()
+
+
 def destroy(post: Post) -> None:
     key_id = archive_for(post, NAME, "ben")
     decision_id = post.firm.ask_decision("destroy", key_id)
@@ -159,6 +184,7 @@ def enlarge_group(post: WindowsPost) -> None:
 #: By kind of letter, a procedure that succeeds only with NAME's reply to such a letter.
 PROCEDURES = {
     "approve": recover,
+    "approve_several": recover_several,
     "decide": destroy,
     "hand_over": leave,
     "prove": prove,

@@ -9,6 +9,7 @@ it. The CAs below it may come from anywhere, because each signature is verified.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Sequence
 
 from .._ca import trusted_cas
@@ -26,8 +27,9 @@ def find(certificate: bytes, authentic: Sequence[bytes], others: Sequence[bytes]
     cas += [ca for ca in key_certificates.parse_all(others) if ca.is_authority]
 
     visited = {certificate}
-    paths = [[certificate]]
-    for path in paths:  # also visits those that it appends
+    paths = deque([[certificate]])
+    while paths:
+        path = paths.popleft()
         for ca in cas:
             if ca.der in visited or not _has_issued(ca.der, path[-1]):
                 continue

@@ -181,11 +181,11 @@ class _StoredFile(TypedDict):
     content: str | None
 
 
-class CertificateRow(CertificateDescription, _StoredFile):
+class CertificateRow(CertificateDescription, _StoredFile):  # pylint: disable=duplicate-bases
     """An item of ``certificates``."""
 
 
-class RequestRow(RequestDescription, _StoredFile):
+class RequestRow(RequestDescription, _StoredFile):  # pylint: disable=duplicate-bases
     """An item of ``certificate_requests``."""
 
 

@@ -126,6 +126,7 @@ def build_outcome(decisions: list[ArchiveDecision], written: dict[str, Record]) 
         if row["changed"]:
             diffs.append(_build_diff(row, decision.outdated))
             has_only_new_certificates[row["key"]] = list(decision.outdated) == ["certificates"]
+    # pylint: disable-next=redundant-keyword-arg
     return Archived(bool(diffs), rows, diffs, has_only_new_certificates=has_only_new_certificates)
 
 

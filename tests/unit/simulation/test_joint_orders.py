@@ -19,7 +19,7 @@ _TYPED = "five quite unrelated plain words"
 
 
 def _place_order(site, count):
-    people = [site.staff.hire() for _ in range(count)]
+    people = [site.staff.hire() for _number in range(count)]
     assert site.run().succeeded
     for person in people:
         site.take(person)

@@ -218,7 +218,7 @@ def test_new_entry_joins_a_delivery_that_waits_for_its_ca():
 def test_changed_or_removed_entry_gives_up_only_its_own_key(entries):
     company = Company(ANNA)
     company.run(stage=Stage.STARTED)
-    (work,) = company.work.values()
+    (work,) = company.work.values()  # pylint: disable=unbalanced-dict-unpacking
     work["keys"] = {"mail.key": "a" * 64, "sign.key": "b" * 64}
     origins = {key_id: {("station", location)} for location, key_id in work["keys"].items()}
     company.observed["origins"] = origins
