@@ -10,6 +10,7 @@ The certificate of an archived key never allows more than encryption.
 
 from __future__ import annotations
 
+import datetime
 from dataclasses import dataclass, replace
 
 from ...module_utils._ca import ca_replies
@@ -101,7 +102,7 @@ def validate(
         problem = f"{path}: {error}"
         needs_revocation = _needs_revocation(certificate, key_id) and not _is_misdated_order(certificate, item, row)
         if needs_revocation:
-            problem += _describe_revocation_remedy(certificate)
+            problem += _describe_remedy(certificate, times.parse(row["now"]))
         return Verdict(file["digest"], problem, needs_revocation=needs_revocation)
 
     # With an issuer, the run goes on to replace such a successor. Without one, the services would be left with it.
@@ -158,8 +159,13 @@ def _is_misdated_order(certificate: issued.IssuedCertificate, item: KeyItem, row
     return clocks.is_future(times.parse(not_before), times.now(), times.parse(row["now"]))
 
 
-def _describe_revocation_remedy(certificate: issued.IssuedCertificate) -> str:
-    """Return a sentence that asks the operator to revoke a certificate that failed validation, and remove its file."""
+def _describe_remedy(certificate: issued.IssuedCertificate, host_time: datetime.datetime) -> str:
+    """Ask the operator to revoke a certificate that failed validation, unless a wrong clock may be the cause."""
+    not_before = certificate.description["not_before"]
+    if not_before:
+        start = times.parse(not_before)
+        if clocks.is_future(start, times.now()) and not clocks.is_future(start, host_time):
+            return f". Its validity has begun on the host's clock. {clocks.offer_correction()}"
     return f". Have the serial number {certificate.description['serial']} revoked, and remove the file to order another"
 
 
