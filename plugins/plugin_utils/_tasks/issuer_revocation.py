@@ -39,6 +39,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     context = IssuerContext(task.vault, task.playbook_dir, task.call, check_mode=task.check_mode)
     result = issuer.revoke(certificates, task.params["reason"], context)
     rows = [] if task.check_mode else result.get("results", [])
+    if reported_revocations.confirms_withheld(task.vault, result.get("results", [])):
+        result["changed"] = True
     return add_warnings(result, [*context.warnings, *_record(task, rows)])
 
 

@@ -56,10 +56,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     reported_copy = result.pop("ca_copy", None)
     with contextlib.suppress(FormatError):  # not every reply has a copy, and keep_copy warns of a malformed one
         present_cas.announce(task.host, absent_cas.parse_copy(task.host, task.params, reported_copy))
+    requested = {canonical.hash_bytes(certificate) for certificate in certificates}
+    answered = [row for row in reply.results if row["digest"] in requested]
+    if reported_revocations.confirms_withheld(task.vault, answered):
+        result["changed"] = True
     if not task.check_mode:
         warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)
-        requested = {canonical.hash_bytes(certificate) for certificate in certificates}
-        answered = [row for row in reply.results if row["digest"] in requested]
         warnings += reported_revocations.record_answer(task.vault, answered)
         revoked = reported_revocations.list_digests(answered)
         warnings += ca_notes.record_reported(task.vault, certificates, revoked, task.params["reason"])
