@@ -77,12 +77,8 @@ def _list_awaiting_provision(step: Transition, rows: list[dict]) -> set[str]:
     present = {copy.key.key_id for copy in step.after.copies}
     waiting = set()
     for key_id in step.after.vault.records.keys() - present:
-        record = step.after.vault.records[key_id][-1]
-        host = step.world.find_host(record["host"])
-        items = host.items.values() if host else ()
-        is_absent = any(item["key"] == record["place"] and item.get("state") == "absent" for item in items)
         texts = [row["text"] for row in rows if key_id in (row["command"] or "")]
-        if is_absent and all("state: absent, and run provision" in text for text in texts):
+        if all("state: absent, and run provision" in text for text in texts):
             waiting.add(key_id)
     return waiting
 
