@@ -1285,6 +1285,8 @@ releases:
   1.5.0:
     changes:
       bugfixes:
+      - agents - after a merge that left out a resharing as ``diverged``, it no longer
+        asks for shares that the resharing had destroyed.
       - compromise - the report on a compromised host names the old keys that it could
         use on a shared HSM, even those from before it joined.
       - compromise, retire_host - a run that publishes the revocation of a killed
@@ -1352,6 +1354,8 @@ releases:
         The notice that a CA has failed is now a warning.
       - rotate - ``--check`` no longer fails for a CA whose missing certificate the
         run would obtain.
+      - rotate - a controller whose clock is behind says so, and no longer asks to
+        revoke a successor's valid certificate.
       - rotate - with ``any_errors_fatal`` or ``max_fail_percentage``, a host that
         is down no longer ends the play between another host's switch and its handlers.
       - status, audit - they report the CAs and CRLs of people's certificates, and

@@ -34,7 +34,7 @@ from .._log import event_log
 from .._log.event_check import LogReport
 from .._recoverability.assessment import ArchivedKey, Recoverability
 from .._recoverability.survey import Survey, read_survey
-from .._retention import layer_coverage
+from .._retention import layer_coverage, obsolete_archives
 from .._status import activity
 from .._vault import paging
 from .._vault.contract import Vault
@@ -233,6 +233,11 @@ def _build_incomplete_finding(record: Record, status: Recoverability) -> Finding
         remedy = (
             "The key was archived again, and is recoverable. This record cannot be removed: once you know why its "
             "objects are missing, accept this finding."
+        )
+    elif status.is_recoverable and obsolete_archives.is_emptied(record, status.key.revisions, status.key.missing):
+        remedy = (
+            "A later record has other shares, but the vault lacks the agents' statements for it, as after a merge that "
+            "reported them as diverged. Once you have recovered the key as a test, accept this finding."
         )
     return Finding(
         finding_kinds.ARCHIVE_INCOMPLETE,

@@ -44,7 +44,7 @@ from .._recoverability import explanations
 from .._recoverability.assessment import DAMAGED, NO_QUORUM
 from .._recoverability.explanations import format_key_count
 from .._recoverability.survey import Survey, find_obsolete, read_survey
-from .._retention import revision_retirement
+from .._retention import obsolete_archives, revision_retirement
 from .._retention.revision_retirement import RevisionRetirement
 from .._status import activity
 from .._vault.contract import Vault
@@ -329,13 +329,16 @@ class _AgendaBuilder:
 
         Left out are keys that the operator has marked as unrecoverable. So are the old copies of keys that were
         archived again after too many agents were lost. Too few agents remain to transfer their secret shares, and they
-        need no transfer.
+        need no transfer. Nor does a revision whose shares were destroyed after a resharing.
         """
         obsolete = {(archive.key_id, archive.sealed_key) for archive in self._obsolete}
         changeable: ValidRevisions = {}
         for key_id, revisions in self._in_use.items():
-            if key_id not in self._written_off:
-                changeable[key_id] = [item for item in revisions if (key_id, item.sealed_key) not in obsolete]
+            if key_id in self._written_off:
+                continue
+            missing = self._survey.keys[key_id].key.missing
+            needed = [item for item in revisions if (key_id, item.sealed_key) not in obsolete]
+            changeable[key_id] = [item for item in needed if not obsolete_archives.is_emptied(item, needed, missing)]
         return changeable
 
     def add_revision_retirements(self) -> None:

@@ -77,6 +77,30 @@ def find(
             yield ObsoleteArchive(own_in_use[0].key_id, sealed_key, own_valid, own_in_use, replacements[-1])
 
 
+def is_emptied(revision: Record, others: Sequence[Record], missing: Set[str]) -> bool:
+    """Return whether a group has no share left, and a later revision has that group complete and the others unchanged.
+
+    A merge leaves this if it restores a finished resharing without its statements (diverged_handovers.py). No change of
+    agents can start from such a revision. It is not superseded, because nothing proves that the later one is genuine.
+    """
+    remaining = [group for group in revision.groups if not _list_share_paths(group) <= missing]
+    if len(remaining) == len(revision.groups):
+        return False
+    names = [group.name for group in revision.groups]
+    for later in others:
+        is_later = later.number > revision.number and later.sealed_key == revision.sealed_key
+        if not is_later or [group.name for group in later.groups] != names:
+            continue
+        is_complete = all(missing.isdisjoint(_list_share_paths(group)) for group in later.groups)
+        if is_complete and all(group in later.groups for group in remaining):
+            return True
+    return False
+
+
+def _list_share_paths(group: RecordedGroup) -> set[str]:
+    return {paths.share(agent.agent_id, agent.share) for agent in group.agents}
+
+
 def has_lost_quorum(revision: Record, roster: Roster) -> bool:
     """Return whether any recovery group in a key's archive record has too few agents left to recover the key.
 
