@@ -30,12 +30,14 @@ from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
 from ...module_utils._discovery import describe
-from ...module_utils._errors import FormatError
+from ...module_utils._errors import FormatError, VaultError
 from ...module_utils._formats import canonical, paths, times
 from ...module_utils._keys import identity
+from ...module_utils._protocol.issuer_types import RevocationRow
 from ...module_utils._usage import certificate_reading
 from .._vault import paging
 from .._vault.contract import Vault
+from .._vault.open import EmptyVault
 from . import standing, unexpired_certificates
 from .certificate_chains import Chain, Link, compute_identifiers, read_ca_id
 from .entries import key_notes, reported_revocations, revoked_cas
@@ -109,6 +111,17 @@ def find_revoked_in_incidents(vault: Vault, digests: Iterable[str]) -> set[str]:
     """
     existing = vault.exists(paths.revocation(digest) for digest in digests)
     return {path.removeprefix(paths.REVOKED) for path in existing}
+
+
+def confirms_withheld(vault: Vault | None, rows: Collection[RevocationRow]) -> bool:
+    """Return whether noting an issuer's answer ends a withheld revocation, which another run has published."""
+    confirmed = {row["digest"] for row in rows if row["state"] == "revoked"}
+    if not confirmed or vault is None or isinstance(vault, EmptyVault):
+        return False
+    try:
+        return bool(find_withheld(vault, confirmed))
+    except VaultError:  # noting the answer warns of it
+        return False
 
 
 def find_withheld(vault: Vault, digests: Collection[str]) -> set[str]:

@@ -18,7 +18,7 @@ from .._ansible.host_reply import add_warnings
 from .._certificates import revocation_outcomes
 from .._certificates.issuer_kinds import registry
 from .._certificates.issuer_kinds.issuer import IssuerContext
-from .._ledger import ca_notes
+from .._ledger import ca_notes, certificate_standing
 from .._ledger.entries import reported_revocations
 
 
@@ -39,7 +39,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     context = IssuerContext(task.vault, task.playbook_dir, task.call, check_mode=task.check_mode)
     result = issuer.revoke(certificates, task.params["reason"], context)
     rows = [] if task.check_mode else result.get("results", [])
-    if reported_revocations.confirms_withheld(task.vault, result.get("results", [])):
+    if certificate_standing.confirms_withheld(task.vault, result.get("results", [])):
         result["changed"] = True
     return add_warnings(result, [*context.warnings, *_record(task, rows)])
 

@@ -24,7 +24,7 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import HostFailed, add_warnings
 from .._ansible.play_access import PlayAccess
 from .._certificates import absent_cas, ca_lineages, present_cas, revocation_notes
-from .._ledger import ca_notes, known_cas, standing
+from .._ledger import ca_notes, certificate_standing, known_cas, standing
 from .._ledger.entries import reported_revocations
 from .._ledger.entries.ca_copies import CaCopy
 from .._trust import ca_reports, delivered_crls
@@ -58,7 +58,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         present_cas.announce(task.host, absent_cas.parse_copy(task.host, task.params, reported_copy))
     requested = {canonical.hash_bytes(certificate) for certificate in certificates}
     answered = [row for row in reply.results if row["digest"] in requested]
-    if reported_revocations.confirms_withheld(task.vault, answered):
+    if certificate_standing.confirms_withheld(task.vault, answered):
         result["changed"] = True
     if not task.check_mode:
         warnings += absent_cas.keep_copy(task.vault, task.host, task.params, reported_copy)

@@ -62,17 +62,6 @@ def record_answer(vault: Vault | None, rows: Collection[RevocationRow]) -> list[
     return record(vault, digests)
 
 
-def confirms_withheld(vault: Vault | None, rows: Collection[RevocationRow]) -> bool:
-    """Return whether noting an issuer's answer ends a withheld revocation, which another run has published."""
-    confirmed = {row["digest"] for row in rows if row["state"] == "revoked"}
-    if not confirmed or vault is None or isinstance(vault, EmptyVault):
-        return False
-    try:
-        return not confirmed.isdisjoint(read_withheld(vault))
-    except VaultError:  # record_answer warns of it
-        return False
-
-
 def update_withheld(vault: Vault, withheld: Collection[str], confirmed: Collection[str]) -> None:
     """Add certificate digests to the list of withheld revocations, and remove the confirmed ones."""
 
