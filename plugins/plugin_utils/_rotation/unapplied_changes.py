@@ -27,6 +27,8 @@ def list_absent_files(state: RotationState) -> list[str]:
     """Return, in the first task of an ordinary run, the key files whose items have ``state: absent``."""
     if not state.progress.is_first or state.params["only"] or state.criteria.compromised:
         return []
+    if not state.list_open():  # a warning is no reason to contact a host, which may be down
+        return []
     return [item.key for item in state.items.declared if item.is_absent and item.location.file == item.key]
 
 

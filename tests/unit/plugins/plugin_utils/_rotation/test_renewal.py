@@ -340,6 +340,20 @@ def test_a_change_that_makes_no_key_due_is_named_until_it_is_provisioned(site, o
     assert site.roles.warnings == []
 
 
+def test_absent_items_alone_need_no_call_to_the_host(site, monkeypatch):
+    item = site.item("www")
+    site.provision(item)
+    monkeypatch.setattr(site.host, "_step", lambda *_arguments: pytest.fail("the host was called"))
+    assert not site.rotate({**item, "state": "absent"}).get("failed")
+
+
+@pytest.mark.parametrize("key", ["relative.key", "pkcs11:nonsense", "/no/such/directory/old.key"])
+def test_an_absent_item_with_an_unusable_location_fails_no_rotation(site, key):
+    item = site.item("www")
+    site.provision(item)
+    assert not site.rotate(item, {"key": key, "state": "absent"}).get("failed")
+
+
 def test_a_change_that_the_rotation_applies_is_not_named(site):
     item = site.item("www")
     site.provision(item)
