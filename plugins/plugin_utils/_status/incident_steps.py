@@ -31,7 +31,8 @@ _REVOKE_ALL = f"Revoke each certificate. {_BY_HAND}"
 _TEXTS = {
     Task.REPLACE_STOLEN_KEY: (
         "{host} still uses the stolen key {key_id:.16}",
-        "Replace it. If the key is no longer there, give it an item with state: absent, and run provision",
+        "Replace it. If the key is no longer there, give it an item with state: absent, and run provision. "
+        "If its file has other keys, leave the item as it is, and only run provision",
     ),
     Task.REVOKE_STOLEN_KEY: (
         "a certificate of the stolen key {key_id:.16} is not revoked: {certificate}",

@@ -73,12 +73,20 @@ def check_status_shows_unfinished_incidents(step: Transition) -> Iterator[str]:
 
 
 def _list_awaiting_provision(step: Transition, rows: list[dict]) -> set[str]:
-    """Return the deleted keys for which the status only asks to provision an absent item, as no other run does."""
+    """Return the deleted keys for which the status only asks to provision an absent item or an identity file."""
     present = {copy.key.key_id for copy in step.after.copies}
     waiting = set()
     for key_id in step.after.vault.records.keys() - present:
+        record = step.after.vault.records[key_id][-1]
+        host = step.world.find_host(record["host"])
+        items = host.items.values() if host else ()
+        is_absent = any(item["key"] == record["place"] and item.get("state") == "absent" for item in items)
         texts = [row["text"] for row in rows if key_id in (row["command"] or "")]
-        if all("state: absent, and run provision" in text for text in texts):
+        if is_absent and all("state: absent, and run provision" in text for text in texts):
+            waiting.add(key_id)
+        identity_file = host.items.get("sops", {}).get("key") if host else None
+        is_identity = record["place"].partition("#")[0] == identity_file
+        if is_identity and all("only run provision" in text for text in texts):
             waiting.add(key_id)
     return waiting
 
