@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 # The settings of `make released-plays` (README.md).
 ---
-last_release: "0221bc5"
+last_release: "19c5962"
 
 # The private variables and the tasks that a test names, and what takes their place today.
 private_names:
@@ -166,6 +166,7 @@ tests:
   - test_openssl_ca
   - test_outcomes
   - test_output_length
+  - test_own_plays
   - test_people_guide
   - test_pkcs12_folder
   - test_policy

@@ -37,11 +37,13 @@ class Station(Fleet):
         )
 
     def supply(self) -> None:
-        """Deliver a file, take it, and let a run notice that."""
+        """Deliver each person's file, take it, and let a run notice that."""
         self.play("people")
         for kind in ("files", "pages"):
-            (path,) = self.directory.glob(f"station/state/people/{kind}/anna_*")
-            path.rename(self.taken / path.name)
+            paths = list(self.directory.glob(f"station/state/people/{kind}/*"))
+            assert len(paths) == len(self.hosts["station"]["keyops_people"])
+            for path in paths:
+                path.rename(self.taken / path.name)
         self.play("people")
 
     @contextlib.contextmanager
@@ -106,7 +108,7 @@ def write_orders() -> None:
 
 
 def write_pending_revocations() -> None:
-    """Place orders while the CA does not work. The revocation of a resend waits for the new keys."""
+    """Place orders while the CA does not work."""
     for kind in ("resend", "lost_device"):
         station = Station(f"unrevoked-{kind}")
         station.supply()

@@ -24,7 +24,7 @@ from rotation.estate import Estate
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import CertificateRefused
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code, times
-from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import STEPS
+from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.letter_statement import JOINT, STEPS
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import id_file
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import freezes
 from keyops_agent import cli
@@ -286,7 +286,8 @@ def main() -> None:
     people = company.enrol(ROOT / "people")
     write_agent_directory()
     for step in STEPS:
-        write_letters(people, step)
+        if step != JOINT:  # only an order of the playbook people has it: see write_deliveries.py
+            write_letters(people, step)
     write_declined_letter(people)
     write_retire_decision(people)
     write_destruction(people)

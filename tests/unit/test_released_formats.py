@@ -17,6 +17,8 @@ from pathlib import Path
 
 import pytest
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._letters import armour
+
 pytestmark = pytest.mark.system
 
 
@@ -24,8 +26,8 @@ RELEASED = Path(__file__).parents[1] / "released"
 #: These releases precede tests/released/state.
 WITHOUT_STATE = {"a03f6f0", "0a87812"}
 RELEASES = sorted({path.stem for path in RELEASED.glob("*.json")} - WITHOUT_STATE)
-#: Only the input of a digest. The fixtures have the resulting codes, which test_released_state.py uses.
-NEVER_STORED = {"keyops-agent-code/1"}
+#: Only the input of a digest. The fixtures have the resulting codes, which the tests of letters use.
+NEVER_STORED = {"keyops-agent-code/1", "keyops-requests-code/1"}
 #: Files whose formats have no identifier in plain text.
 FILE_PATTERNS = [
     "*/vault/letters/outbox/*.letter.txt",
@@ -56,11 +58,13 @@ def _state(release: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def read_documents(directory: Path) -> Iterator[bytes]:
-    """Yield JSON files and vault objects, but not the specification in each vault, which names every format."""
+    """Yield JSON files, joint letters and vault objects, but not a vault's specification, which names every format."""
     for path in directory.rglob("*.json"):
         yield path.read_bytes()
     for path in directory.rglob("*.jsonl"):
         yield from path.read_bytes().splitlines()
+    for path in directory.glob("*/vault/letters/joint/*.letter.txt"):
+        yield armour.join_parts(armour.read_parts(armour.LETTER, str(path))).header
     for path in directory.rglob("*.db"):
         with contextlib.closing(sqlite3.connect(path)) as database:
             for (content,) in database.execute("SELECT content FROM object"):
@@ -70,6 +74,8 @@ def read_documents(directory: Path) -> Iterator[bytes]:
 
 def read_format(content: bytes) -> str | None:
     document = json.loads(content)
+    if isinstance(document, list):  # a station's waiting.json
+        return None
     if "payloadType" in document:
         document = json.loads(base64.b64decode(document["payload"]))
     return document.get("format")

@@ -29,8 +29,11 @@ SINCE_1_2 = pytest.mark.parametrize("scenarios", sorted(ARCHIVES.keys() - {"b760
 RELEASES_SINCE_1_3 = sorted(ARCHIVES.keys() - {"b7604eb", "6be15c1"})
 #: Marks the tests of subjects that 1.2.0 did not have.
 SINCE_1_3 = pytest.mark.parametrize("scenarios", RELEASES_SINCE_1_3, indirect=True)
+_RELEASES_SINCE_1_4 = sorted(set(RELEASES_SINCE_1_3) - {"d78ad33"})
 #: Marks the tests of subjects that 1.3.0 did not have.
-SINCE_1_4 = pytest.mark.parametrize("scenarios", sorted(set(RELEASES_SINCE_1_3) - {"d78ad33"}), indirect=True)
+SINCE_1_4 = pytest.mark.parametrize("scenarios", _RELEASES_SINCE_1_4, indirect=True)
+#: Marks the tests of subjects that 1.4.0 did not have.
+SINCE_1_5 = pytest.mark.parametrize("scenarios", sorted(set(_RELEASES_SINCE_1_4) - {"0221bc5"}), indirect=True)
 #: An object's ID on the token is a prefix of its key ID.
 ID_DIGITS = 40
 

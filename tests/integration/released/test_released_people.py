@@ -6,47 +6,15 @@
 
 from __future__ import annotations
 
-import re
-from pathlib import Path
-
 import pytest
 from cryptography import x509
-from cryptography.hazmat.primitives.serialization import pkcs12
 from faults import outside
-from plays.story import openssl
 from simulation import pki
 
-from .recordings import SINCE_1_4, Load, Recording
+from .recordings import SINCE_1_4, Load
+from .stations import is_for_signing, list_issued, list_on_station, list_revoked, read_certificates
 
 pytestmark = SINCE_1_4
-
-
-def list_on_station(old: Recording, kind: str) -> list[Path]:
-    return sorted(old.directory.glob(f"station/state/people/{kind}/anna_*"))
-
-
-def list_issued(old: Recording) -> set[x509.Certificate]:
-    paths = old.directory.glob("ca/ca-records/*/issued/*.pem")
-    return {x509.load_pem_x509_certificate(path.read_bytes()) for path in paths}
-
-
-def list_revoked(old: Recording) -> set[x509.Certificate]:
-    serials = {entry.serial_number for entry in x509.load_pem_x509_crl(old.find_crl().read_bytes())}
-    return {certificate for certificate in list_issued(old) if certificate.serial_number in serials}
-
-
-def is_for_signing(certificate: x509.Certificate) -> bool:
-    return certificate.extensions.get_extension_for_class(x509.KeyUsage).value.digital_signature
-
-
-def read_certificates(old: Recording, file: Path) -> set[x509.Certificate]:
-    """Open a waiting file with the password on its page, and return the person's certificates in it."""
-    page = file.parents[1] / "pages" / f"{file.stem}.txt.p7m"
-    key = old.directory / "help-desk.key"
-    text = openssl("cms", "-decrypt", "-binary", "-inform", "DER", "-in", page, "-inkey", key)
-    password = re.search(rb"Password: +(\S+)", text)[1]
-    _key, first, others = pkcs12.load_key_and_certificates(file.read_bytes(), password)
-    return {certificate for certificate in (first, *others) if certificate.subject != certificate.issuer}
 
 
 @pytest.mark.parametrize("state", ["waiting", "taken", "renamed", "ordered", "recovered", "departed"])
