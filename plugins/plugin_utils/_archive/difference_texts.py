@@ -64,15 +64,16 @@ def explain(
     if not difference.is_noted:
         request, command = _offer_request(difference, revisions, inventory, location)
         return Explanation(detail, f"Do not generate a replacement, but {request}", command)
+    owner = lost_keys.get_last_owner(revisions, host) if revisions else None
+    command = lost_keys.build_request_command(inventory, host, [location], owner)
     if revisions and has_owner_left:
         advice = (
             "Its owner has left, so remove its item from keyops_keys; for the host's next user, set lost: replace "
             "instead, and run provision. Only if the host may still have this key, request it with"
         )
-        owner = lost_keys.get_last_owner(revisions, host)
-        return Explanation(detail, advice, lost_keys.build_request_command(inventory, host, [location], owner))
-    advice = "Do not generate a replacement. Request its recovery before it is needed"
-    return Explanation(detail, advice, lost_keys.build_request_command(inventory, host, [location]))
+        return Explanation(detail, advice, command)
+    request = lost_keys.offer_request("Request its recovery before it is needed", host, [location], owner)
+    return Explanation(detail, f"Do not generate a replacement. {request}", command)
 
 
 def _explain_replaced_host(
@@ -98,10 +99,8 @@ def _offer_request(
     difference: Difference, revisions: Sequence[Record], inventory: Sequence[str], destination: str
 ) -> tuple[str, str]:
     """Return the advice and the command that request a key by its ID."""
-    owner = lost_keys.get_last_owner(revisions, difference.former_host or difference.host)
+    owner = lost_keys.hide_template(lost_keys.get_last_owner(revisions, difference.former_host or difference.host))
     variables = {"keyops_host": difference.host, "keyops_reason": "lost", "keyops_key_owner": owner}
-    if "{" in owner:  # Ansible would evaluate it, and any archiver can store a name
-        variables["keyops_key_owner"] = "OWNER"
     path = "PATH" if "{" in destination else age_locations.get_file(destination)
     items = [{"key_id": difference.key_id, "key": path}]
     advice = offer("request that key by its ID", "recover", **variables, keyops_request_keys=json.dumps(items))

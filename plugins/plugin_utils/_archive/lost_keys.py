@@ -13,7 +13,6 @@ with ``KeyLost``, and names each lost key and the command that requests its reco
 from __future__ import annotations
 
 import json
-import shlex
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -322,15 +321,10 @@ def _format_remedy(
 
     The advice depends on whether the vault has records of them (``revisions_by_key``), and from which host.
     """
-    keys = list(lost)
-    command = build_request_command(inventory, host, keys)
-    variables = {"keyops_host": host, "keyops_reason": "lost"}
-    if not any("," in key for key in keys):  # without locations, all lost keys are requested
-        variables["keyops_request_places"] = ",".join(keys)
-
     if vault is None or not all(revisions_by_key.values()):
         correct = offer("Set keyops_vault to the vault that archived it", "correct")
         cause = "this vault has no record of the key" if vault is not None else "no vault is configured"
+        command = build_request_command(inventory, host, lost, None)
         return f"The host has an archive receipt, but {cause}. {correct}, then request it with: {command}"
 
     for key, key_id in lost.items():
@@ -339,19 +333,53 @@ def _format_remedy(
             former_host = revisions[-1].host
             if not _is_noted(vault, [host, former_host], key, key_id):
                 return _format_request_by_key_id(host, inventory, key, revisions[-1])
-            variable = shlex.quote(f"keyops_former_host={former_host}")
-            request = offer("request it with", "recover", **variables, keyops_former_host=former_host)
-            return (
-                f"It was archived from the host {former_host!r}. Only if that is a former name of {host}, "
-                f"{request}: {command} -e {variable}"
-            )
+            request = _offer_requests(inventory, host, lost, revisions_by_key, former_host)
+            return f"It was archived from the host {former_host!r}. Only if that is a former name of {host}, {request}"
 
     departed_ids = standing.find_departed_keys(vault, lost.values())
     for key, key_id in lost.items():
         if key_id in departed_ids:
             return _format_request_for_departed(host, inventory, key, revisions_by_key[key_id])
-    request = offer("request it with", "recover", **variables)
-    return f"Unless the playbook status already lists a request for its recovery, {request}: {command}"
+    request = _offer_requests(inventory, host, lost, revisions_by_key)
+    return f"Unless the playbook status already lists a request for its recovery, {request}"
+
+
+def _offer_requests(
+    inventory: Sequence[str],
+    host: str,
+    lost: Mapping[str, str],
+    revisions_by_key: ValidRevisions,
+    former_host: str | None = None,
+) -> str:
+    """Return the advice to request lost keys, with one command for each of their owners."""
+    keys_by_owner: dict[str, list[str]] = {}
+    for key, key_id in lost.items():
+        owner = get_last_owner(revisions_by_key[key_id], former_host or host)
+        keys_by_owner.setdefault(owner, []).append(key)
+
+    text = "request it with"
+    commands = []
+    for owner, keys in keys_by_owner.items():
+        offer_request(text, host, keys, owner, former_host)
+        commands.append(build_request_command(inventory, host, keys, owner, former_host))
+    return f"{text}: {' && '.join(commands)}"
+
+
+def offer_request(text: str, host: str, keys: Sequence[str], owner: str | None, former_host: str | None = None) -> str:
+    """Offer the remedy for which ``build_request_command`` builds the command, and return its text."""
+    variables = {"keyops_host": host, "keyops_reason": "lost"}
+    if not any("," in key for key in keys):  # without locations, all lost keys are requested
+        variables["keyops_request_places"] = ",".join(keys)
+    if owner:
+        variables["keyops_key_owner"] = hide_template(owner)
+    if former_host:
+        variables["keyops_former_host"] = former_host
+    return offer(text, "recover", **variables)
+
+
+def hide_template(owner: str) -> str:
+    """Return an owner for a command, or a placeholder if Ansible would evaluate it: any archiver can store a name."""
+    return "OWNER" if "{" in owner else owner
 
 
 def _is_noted(vault: Vault, hosts: Sequence[str], key: str, key_id: str) -> bool:
@@ -379,8 +407,7 @@ def _format_request_by_key_id(host: str, inventory: Sequence[str], key: str, rec
 def _format_request_for_departed(host: str, inventory: Sequence[str], key: str, revisions: Sequence[Record]) -> str:
     """Return advice on the lost key of a person who has left. Its item may name the host's next user by now."""
     owner = get_last_owner(revisions, host)
-    variables = {"keyops_host": host, "keyops_reason": "lost", "keyops_key_owner": owner, "keyops_request_places": key}
-    request = offer("request it with", "recover", **variables)
+    request = offer_request("request it with", host, [key], owner)
     command = build_request_command(inventory, host, [key], owner)
     return f"{key} is the key of {owner!r}, who has left. Only if {host} may still have it, {request}: {command}"
 
@@ -391,14 +418,18 @@ def get_last_owner(revisions: Sequence[Record], host: str) -> str:
     return (from_host or revisions)[-1].key_owner
 
 
-def build_request_command(inventory: Iterable[str], host: str, keys: Iterable[str], owner: str | None = None) -> str:
+def build_request_command(
+    inventory: Iterable[str], host: str, keys: Iterable[str], owner: str | None, former_host: str | None = None
+) -> str:
     """Return the ansible-playbook command that requests the recovery of archived keys that are missing from a host.
 
     Args:
         inventory: The values for ``-i``.
         host: The host's inventory name.
         keys: The paths or PKCS#11 URIs of the missing keys.
-        owner: The owner to name in the request. The default is the one in the inventory.
+        owner: The owner in the keys' records, or None without a record. The playbook would otherwise take the
+            inventory's, which differs if a role or a task has set its own.
+        former_host: The name under which the host has archived the keys, if it was renamed.
     """
     locations = list(keys)
     # Avoid double quotes where possible: Ansible may show the message as JSON, and the user copies the command.
@@ -409,5 +440,7 @@ def build_request_command(inventory: Iterable[str], host: str, keys: Iterable[st
     variables = [f"keyops_host={host}", "keyops_reason=lost", places]
 
     if owner:
-        variables.append(format_variable("keyops_key_owner", owner))
+        variables.append(format_variable("keyops_key_owner", hide_template(owner)))
+    if former_host:
+        variables.append(f"keyops_former_host={former_host}")
     return format_command(inventory, "request", *variables)

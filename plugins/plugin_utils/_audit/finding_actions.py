@@ -38,11 +38,7 @@ _RETRY = Part("Run the playbook rotate", "run", {"playbook": "rotate"})
 _ARCHIVE = {"playbook": "archive"}
 _ROTATE = {"playbook": "rotate", "keyops_rotate_key_ids": "{key_id}"}
 _COMPROMISE = {"playbook": "compromise", "keyops_compromised_keys": "{key_id}", "keyops_reason": "REASON"}
-_REQUEST = {"keyops_host": "{host}", "keyops_reason": "lost", "keyops_request_places": "{place}"}
-_LOST = (
-    Part("Request its recovery before it is needed", "recover", _REQUEST),
-    Part("remove its item from keyops_keys", "remove_item", {"key": "{place}"}),
-)
+_LOST = (Part("remove its item from keyops_keys", "remove_item", {"key": "{place}"}),)
 
 #: By kind, the parts that its remedies can have. The remedies of all other kinds need a person's judgement.
 PARTS = {

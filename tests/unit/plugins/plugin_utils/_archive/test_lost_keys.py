@@ -67,7 +67,7 @@ def test_no_key_is_made_in_place_of_a_lost_one(
     command = str(lost.value).split("with: ", 1)[1].split("\n")[0]
     inventory = ["-i", "/srv/our fleet/inventory.yml"]
     wanted = ["-e", "keyops_host=mail1", "-e", "keyops_reason=lost"]
-    wanted += ["-e", f"keyops_request_places={host.folder}/mail.key"]
+    wanted += ["-e", f"keyops_request_places={host.folder}/mail.key", "-e", "keyops_key_owner=mail1"]
     assert shlex.split(command) == ["ansible-playbook", *inventory, "keyops.lifecycle.request", *wanted]
 
 
