@@ -153,3 +153,30 @@ action_groups:
     - lost_key_info
     - fleet_audit
     - vault_settings
+  # The modules that take the option `policy`.
+  policy:
+    - _certify
+    - _people
+    - _people_keys
+    - _provision
+    - _revoke
+    - _rotate
+    - _run_errand
+    - _serve
+    - csr
+    - disk_keys
+    - fleet_audit
+    - handover_completion
+    - key_archive
+    - key_certificate
+    - key_export
+    - key_import
+    - key_recovery
+    - key_rotation
+    - key_rotation_info
+    - private_key
+    - provisioned_keys
+    - recovery_agents
+    - recovery_request
+    - rotated_keys
+    - signed_certificates

@@ -34,6 +34,22 @@ attributes:
       - keyops.lifecycle.all
 """
 
+    # For a module with the options policy and vault. List it before the fragment vault, since the first value wins.
+    POLICY = r"""
+options: {}
+attributes:
+  action_group:
+    description: >-
+      Use C(group/keyops.lifecycle.all) in C(module_defaults) to set defaults for all modules of this collection. Every
+      such module in the play must accept the options that you set. Use C(group/keyops.lifecycle.vault) to set O(vault),
+      and C(group/keyops.lifecycle.policy) to set O(policy), for all modules that accept it.
+    support: full
+    membership:
+      - keyops.lifecycle.all
+      - keyops.lifecycle.vault
+      - keyops.lifecycle.policy
+"""
+
     INFO = r"""
 options: {}
 attributes:

@@ -47,7 +47,8 @@ options:
       - In a dictionary, C(extends) names a profile, and C(usages) and C(all_usages) override individual rules.
       - The policy is evaluated on the controller and is not sent to hosts. See C(docs/reference/policy.md) for the
         format.
-      - If omitted, no policy is enforced.
+      - If omitted, no policy is enforced. A module that changes keys then warns if the host has C(keyops_policy),
+        unless this option is V(null).
     type: raw
 """
 

@@ -9,6 +9,13 @@ from __future__ import annotations
 
 class ModuleDocFragment:
     DOCUMENTATION = r"""
+attributes:
+  action_group:
+    description: Use C(group/keyops.lifecycle.all) or C(group/keyops.lifecycle.policy) in C(module_defaults).
+    support: full
+    membership:
+      - keyops.lifecycle.all
+      - keyops.lifecycle.policy
 options:
   inputs:
     description: The role's variables. The modules that the routine runs validate them.

@@ -24,6 +24,7 @@ options:
     description:
       - Connection settings of the central vault. They are used only on the controller and are never sent to a host.
       - Set it once for all modules with C(module_defaults) and the action group C(group/keyops.lifecycle.vault).
+      - If it is omitted although the host has C(keyops_vault), a module that changes keys warns. V(null) prevents that.
     type: dict
     suboptions:
       backend:

@@ -112,6 +112,7 @@ options:
     type: list
     elements: dict
 extends_documentation_fragment:
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.recovery_groups
   - keyops.lifecycle.options.state

@@ -28,6 +28,7 @@ options:
     type: dict
 extends_documentation_fragment:
   - keyops.lifecycle.options.policy
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 author:

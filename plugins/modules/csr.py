@@ -32,6 +32,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.options.policy
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 seealso:

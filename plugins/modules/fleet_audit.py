@@ -166,6 +166,7 @@ options:
 extends_documentation_fragment:
   - keyops.lifecycle.options.expected_heads
   - keyops.lifecycle.recovery_groups.present
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 attributes:

@@ -33,6 +33,7 @@ options:
 extends_documentation_fragment:
   - keyops.lifecycle.options.group_policy
   - keyops.lifecycle.recovery_groups
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 seealso:

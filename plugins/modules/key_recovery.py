@@ -138,12 +138,18 @@ options:
     description: Internal. Read C(keyops_policy) instead of O(policy), so that a missing file only warns.
     type: bool
     version_added: 1.4.0
+  _listed_keys:
+    description: Internal. The locations of the host's items. If it is set, any other destination file causes a warning.
+    type: list
+    elements: str
+    version_added: 1.6.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
   - keyops.lifecycle.options.letters
   - keyops.lifecycle.options.recovery_policy
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 seealso:
@@ -266,6 +272,7 @@ ARGUMENT_SPEC = {
         },
     },
     "_reads_policy": {"type": "bool"},
+    "_listed_keys": {"type": "list", "elements": "str", "no_log": False},
 }
 
 

@@ -52,6 +52,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.options.state
   - keyops.lifecycle.options.step
   - keyops.lifecycle.rotation
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 seealso:

@@ -47,6 +47,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.options.step
   - keyops.lifecycle.recovery_groups.removal
   - keyops.lifecycle.rotation
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes.info
   - keyops.lifecycle.attributes

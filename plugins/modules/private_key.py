@@ -45,6 +45,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.options.step
   - keyops.lifecycle.private_key
   - keyops.lifecycle.recovery_groups.removal
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 attributes:

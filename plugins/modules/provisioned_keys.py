@@ -59,6 +59,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.provisioned_keys.certify
   - keyops.lifecycle.provisioned_keys.serve
   - keyops.lifecycle.recovery_groups
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes
 attributes:

@@ -48,6 +48,7 @@ extends_documentation_fragment:
   - keyops.lifecycle.options.expected_heads
   - keyops.lifecycle.options.group_policy
   - keyops.lifecycle.recovery_groups
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.vault.destroyer
   - keyops.lifecycle.attributes.no_diff

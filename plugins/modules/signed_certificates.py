@@ -102,6 +102,7 @@ options:
 extends_documentation_fragment:
   - keyops.lifecycle.ca
   - keyops.lifecycle.options.step
+  - keyops.lifecycle.attributes.policy
   - keyops.lifecycle.vault
   - keyops.lifecycle.attributes.no_diff
   - keyops.lifecycle.attributes

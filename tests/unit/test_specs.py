@@ -59,10 +59,9 @@ def test_every_module_has_its_action_with_the_same_spec(name: str) -> None:
 def test_action_groups_hold_exactly_the_modules() -> None:
     groups = yaml.safe_load((ROOT / "meta" / "runtime.yml").read_text())["action_groups"]
     assert sorted(groups["all"]) == MODULES
-    with_vault = [
-        name for name in MODULES if "vault" in importlib.import_module(f"{PACKAGE}modules.{name}").ARGUMENT_SPEC
-    ]
-    assert sorted(groups["vault"]) == with_vault
+    specs = {name: importlib.import_module(f"{PACKAGE}modules.{name}").ARGUMENT_SPEC for name in MODULES}
+    for option in ("vault", "policy"):
+        assert sorted(groups[option]) == [name for name in MODULES if option in specs[name]]
     for name in MODULES:
         membership = documented(name, "attributes")["action_group"]["membership"]
         assert membership == [f"keyops.lifecycle.{group}" for group in groups if name in groups[group]], name

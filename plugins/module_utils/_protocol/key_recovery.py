@@ -43,6 +43,7 @@ class _InternalOptions(TypedDict, total=False):
     """The options that only the collection sets."""
 
     _reads_policy: bool | None
+    _listed_keys: list[str] | None
 
 
 class Options(StateDirOptions, PolicyOptions, _InternalOptions):
@@ -106,6 +107,8 @@ class RecoverReply(_OptionalReply):
 
     #: The IDs of recovered keys that the pending request does not record as recovered yet.
     unclosed: list[str]
+    #: The account that the module runs as.
+    user: str
 
 
 class Row(TypedDict):

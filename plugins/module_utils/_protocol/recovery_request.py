@@ -35,6 +35,7 @@ class _InternalOptions(TypedDict, total=False):
     """The options that only the collection sets."""
 
     _reads_policy: bool | None
+    _listed_keys: list[str] | None
 
 
 class Options(StateDirOptions, PolicyOptions, _InternalOptions):
@@ -78,6 +79,7 @@ class CreateReply(TypedDict):
 
     envelope: str  # base64; empty if the request is only predicted
     signer_id: str  # the ID of the requester's key; empty if check mode has only predicted that key
+    user: str  # the account that the module runs as
 
 
 class Row(TypedDict):

@@ -22,10 +22,11 @@ When all keys are recovered, it removes the ephemeral key. It also removes the e
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from .. import _receipts
+from .. import _platform, _receipts
 from .._certification import certificate_files
 from .._certification.store import WantedCertificate
 from .._errors import FormatError, FrozenRefused, KeyopsError, KeyUnreadable, OptionError, RecoveryError
@@ -188,7 +189,7 @@ def _recover(
         rows.append(row)
     changed = any(row["changed"] for row in rows)
     diff = _build_diff(to_write) + recovered_certificates.build_diff(certificates)
-    reply = protocol.RecoverReply(unclosed=unclosed)
+    reply = protocol.RecoverReply(unclosed=unclosed, user=_platform.get_user_name(os.geteuid()))
     present = [target.options for target in targets if target.key_id in recovered_ids]
     installed = {} if task.check_mode else recovered_certificates.read_installed(present)
     if installed:

@@ -14,11 +14,12 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import secrets
 from collections.abc import Iterator
 from dataclasses import replace
 
-from .. import _predictions, _receipts
+from .. import _platform, _predictions, _receipts
 from .._errors import AlgorithmUnavailable, FormatError, KeyNotFound, OptionError, record_missing_library
 from .._formats import canonical, periods, times
 from .._formats.record import check_id
@@ -262,11 +263,12 @@ def _build_result(
     """Return the module's result; ``pending`` is None if check mode only predicts the recovery request."""
     _stored, file_problems = pending_requests.load_all(state_dir)
     warnings = file_problems + expiry_warnings
+    user = _platform.get_user_name(os.geteuid())
     if pending is None:
-        relay = protocol.CreateReply(envelope="", signer_id=signer_id)
+        relay = protocol.CreateReply(envelope="", signer_id=signer_id, user=user)
         return FlowResult(changed, [], relay=relay, warnings=warnings, extra={"request_id": None, "expires": None})
 
     rows = [protocol.Row(key_id=key_id) for key_id in pending.request.key_ids]
     extra = protocol.ReturnValues(request_id=pending.request_id, expires=pending.request.expires)
-    relay = protocol.CreateReply(envelope=canonical.encode_base64(pending.envelope), signer_id=signer_id)
+    relay = protocol.CreateReply(envelope=canonical.encode_base64(pending.envelope), signer_id=signer_id, user=user)
     return FlowResult(changed, rows, relay=relay, warnings=warnings, extra=extra)

@@ -227,6 +227,11 @@ class ModuleRunner(ActionBase):
         return str(self._task.action)
 
     @property
+    def _task_file(self) -> str:
+        """The path of the file that has the task, or "" for an ad hoc command."""
+        return str(self._task.get_path()).rpartition(":")[0]
+
+    @property
     def _is_check_mode(self) -> bool:
         return bool(self._task.check_mode)
 
@@ -331,6 +336,8 @@ class ModuleRunner(ActionBase):
         That filter turns an empty file into null, which only the template distinguishes from the user's own null.
         """
         sources = list((self._task.get_ds() or {}).values())
+        if any(isinstance(arguments, Mapping) and arguments.get(option, "") is None for arguments in sources):
+            return False  # the task's own null overrides module_defaults
         for entry in self._task.module_defaults or ():
             sources.extend(entry.values())
         templates = [str(arguments.get(option)) for arguments in sources if isinstance(arguments, Mapping)]
@@ -501,8 +508,8 @@ def _list_action_groups(name: str, action: Any) -> list[str]:
     """Return the entries of ``module_defaults`` for the groups of this collection that have an action."""
     if not name.startswith("keyops.lifecycle."):
         return []
-    groups = ["all", "vault"] if "vault" in action.argument_spec else ["all"]
-    return [f"group/keyops.lifecycle.{group}" for group in groups]
+    by_option = [option for option in ("vault", "policy") if option in action.argument_spec]
+    return [f"group/keyops.lifecycle.{group}" for group in ("all", *by_option)]
 
 
 def _remove_omitted(value: Any, placeholder: object) -> Any:

@@ -66,6 +66,7 @@ from . import (
     host_remedies,
     hsm_keys,
     id_file,
+    ignored_variables,
     named_hosts,
     run_heads,
     run_logins,
@@ -453,10 +454,21 @@ class LifecycleAction(ModuleRunner):
         if params.get("_reads_policy") and advisory_policy.VARIABLE in self._variables:
             params["policy"], warnings = advisory_policy.read(self._templar, self._variables)
             self._option_warnings = [*self._option_warnings, *warnings]
+        self._option_warnings = [*self._option_warnings, *self._warn_of_ignored_variables()]
         for name in self.path_options:
             if params[name]:
                 params[name] = controller_paths.resolve(params[name])
         return params
+
+    def _warn_of_ignored_variables(self) -> list[str]:
+        """Return warnings if the user's own task changes keys without its host's policy or vault."""
+        omitted = self.argument_spec.keys() - self._user_options.keys()
+        if self.vault_required:  # its absence is an error
+            omitted.discard("vault")
+        warnings = ignored_variables.list_warnings(self._action_name, omitted, self._variables)
+        if not warnings or self.is_called or not ignored_variables.changes_keys(self.declared_guards):
+            return []
+        return [] if ignored_variables.is_own_task(self._task_file) else warnings
 
     def _gather_names(self, declared: Sequence[Declaration]) -> dict[str, unknown_names.Names]:
         """Return, by key reference, the declared names that need the host's facts.

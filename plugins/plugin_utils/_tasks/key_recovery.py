@@ -45,6 +45,7 @@ from .._approvals import (
 from .._approvals.vault_contents import VaultContents
 from .._archive import age_identities, presealing, recovered_locations, short_ids
 from .._certificates import observed_certificates
+from .._declaration import unlisted_keys
 from .._ledger import records, released_disk_keys, standing
 from .._ledger.entries import observed_keys
 from .._letters import request_letters
@@ -111,6 +112,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         )
     warnings += disk_requests.list_doubts(task.vault, list(disk_keys.values()))
     warnings += policy_warnings + chain_warnings + sealing_warnings + declaration_warnings
+    warnings += _warn_of_unlisted_keys(task, other_items, reply)
     if not task.check_mode:
         recovered_locations.record_moves(task.vault, task.host, _locate_present(other_items, reply.results), declared)
         warnings += observed_keys.record_recovered(task.vault, task.host, _list_installed(other_items, reply))
@@ -139,6 +141,22 @@ def _list_declared_locations(task: ControllerTask[protocol.Options]) -> tuple[li
         return [item.key for item in task.list_declared_keys(())], []
     except KeyopsError as error:
         return [], [f"a key at a new location may not be expected there until it is archived: {error}"]
+
+
+def _warn_of_unlisted_keys(
+    task: ControllerTask[protocol.Options],
+    items: Sequence[protocol.KeyItem],
+    reply: HostReply[protocol.RecoverReply, protocol.Row],
+) -> list[str]:
+    """Return a warning if the role writes any of these keys to a file that has no item."""
+    listed = task.params.get("_listed_keys")
+    if listed is None:
+        return []
+    written_ids = {row.get("key_id") for row in reply.results if row.get("group")}
+    written = [item for item in items if item["key_id"] in written_ids]
+    destinations = [KeyLocation.of_item(item).locate_key(item["key_id"]) for item in written]
+    user = str(reply.relay["user"])
+    return unlisted_keys.list_warnings(task.host, user, destinations, listed, unlisted_keys.AFTER_RECOVERY)
 
 
 def _locate_present(items: Sequence[protocol.KeyItem], rows: Sequence[protocol.Row]) -> dict[str, str]:

@@ -32,6 +32,7 @@ from .._approvals import disk_requests, layered_approvals, request_files, stored
 from .._approvals.vault_contents import describe_problems, explain_freeze
 from .._archive import key_history, short_ids
 from .._archive.key_history import KeyHistory, collect_owners
+from .._declaration import unlisted_keys
 from .._ledger import (
     alarms,
     decisions,
@@ -126,6 +127,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     policy_warnings, violations = _compare_with_policy(task.policy, items, requested)
     warnings += policy_warnings
     warnings += _warn_of_unextractable_keys(items, reply.relay["envelope"])
+    warnings += _warn_of_unlisted_keys(task, items, disk_keys, reply.relay["user"])
     warnings += disk_requests.list_doubts(task.vault, disk_keys)
     warnings += known_heads.list_warnings(task.vault)
     warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids, activity.read_events))
@@ -177,6 +179,21 @@ def _warn_of_unextractable_keys(items: Sequence[protocol.KeyItem], envelope: str
                 "its item before the recovery; this request remains valid"
             )
     return warnings
+
+
+def _warn_of_unlisted_keys(
+    task: ControllerTask[protocol.Options],
+    items: Sequence[protocol.KeyItem],
+    disk_keys: Sequence[disk_requests.DiskKey],
+    user: str,
+) -> list[str]:
+    """Return a warning if the role requests keys to files that have no item. A disk key never has one."""
+    listed = task.params.get("_listed_keys")
+    if listed is None:
+        return []
+    disk_key_ids = {key.key_id for key in disk_keys}
+    destinations = [item["key"] for item in items if item["key"] and item["key_id"] not in disk_key_ids]
+    return unlisted_keys.list_warnings(task.host, str(user), destinations, listed, unlisted_keys.BEFORE_RECOVERY)
 
 
 def _compare_with_policy(

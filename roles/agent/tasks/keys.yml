@@ -12,8 +12,10 @@
   keyops.lifecycle.private_key:
     keys: "{{ __keyops_agent_keys | keyops.lifecycle.key_options('private_key') }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
+    policy: null  # overrides module_defaults: an agent's keys are exempt
 
 - name: Create their CSRs
   keyops.lifecycle.csr:
     keys: "{{ __keyops_agent_keys | keyops.lifecycle.key_options('csr') }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
+    policy: null  # overrides module_defaults: an agent's keys are exempt

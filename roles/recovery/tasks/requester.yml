@@ -23,6 +23,7 @@
             usage: signature
             algorithm: ec-p256
         state_dir: "{{ keyops_state_dir | default(omit) }}"
+        policy: null  # overrides module_defaults: no policy may stop a recovery
       when: not __keyops_requester_found.stat.exists
 
     - name: Ensure that the requester's certificate is valid

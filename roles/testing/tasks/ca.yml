@@ -17,11 +17,13 @@
         keys: "{{ [__keyops_testing_ca_key] | keyops.lifecycle.key_options('private_key') }}"
         vault: "{{ __keyops_testing_vault }}"
         state_dir: "{{ keyops_testing_dir }}"
+        policy: null  # overrides module_defaults: the test's own keys are exempt
 
     - name: Create its CSR
       keyops.lifecycle.csr:
         keys: "{{ [__keyops_testing_ca_key] | keyops.lifecycle.key_options('csr') }}"
         state_dir: "{{ keyops_testing_dir }}"
+        policy: null  # overrides module_defaults: the test's own keys are exempt
 
     # Only this module self-signs a CSR. It also requires an encryption certificate, and leaves an existing one unchanged.
     - name: Self-sign its certificate

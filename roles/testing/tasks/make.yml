@@ -16,11 +16,13 @@
         keys: "{{ __keyops_testing_keys | keyops.lifecycle.key_options('private_key') }}"
         vault: "{{ __keyops_testing_vault }}"
         state_dir: "{{ keyops_testing_dir }}"
+        policy: null  # overrides module_defaults: the test's own keys are exempt
 
     - name: Create their CSRs
       keyops.lifecycle.csr:
         keys: "{{ __keyops_testing_keys | keyops.lifecycle.key_options('csr') }}"
         state_dir: "{{ keyops_testing_dir }}"
+        policy: null  # overrides module_defaults: the test's own keys are exempt
 
     - name: Certify them
       keyops.lifecycle.agent_certificates:

@@ -41,6 +41,7 @@ class Call:
     Attributes:
         play_variables: What the keyword ``hosts`` sees: the play's own variables and the extra ones.
         keywords: The task as it is written.
+        directory: The directory of the task's file.
         configure: Gets the action before it runs, if another action has started it.
         nested: The actions that the task has started so far.
     """
@@ -53,6 +54,7 @@ class Call:
     check_mode: bool
     delegate_to: str | None
     keywords: dict = field(default_factory=dict)
+    directory: Path = Path("/")
     configure: Callable | None = None
     nested: list[str] = field(default_factory=list)
 
@@ -93,8 +95,11 @@ def _run_action(call: Call) -> dict:
         async_val=0,
         check_mode=call.check_mode,
         delegate_to=call.delegate_to,
+        get_ds=lambda: call.keywords,
+        get_path=lambda: f"{call.directory}/tasks.yml:1",
         get_play=lambda: play,
         get_variable_manager=lambda: SimpleNamespace(get_vars=lambda play: play.vars),
+        module_defaults=None,
         ignore_unreachable=False,
         ignore_errors=call.keywords.get("ignore_errors", False),
         failed_when=[call.keywords["failed_when"]] if "failed_when" in call.keywords else [],

@@ -343,6 +343,7 @@ class _Player:
         check_mode = task.get("check_mode", self.run.check_mode)
         delegate_to = variables.evaluate(scope.delegate_to)
         call = modules.Call(self.site, action, options, variables, self._play_variables, check_mode, delegate_to, task)
+        call.directory = scope.directory
         result = {"changed": False, **modules.run(call)}
         self._output += [f"{host} {name} (within {action})" for name in call.nested]
         self._output.append(f"{host} {action} {json.dumps(result)}")

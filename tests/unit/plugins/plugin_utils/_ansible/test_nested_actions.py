@@ -21,3 +21,14 @@ def test_omitted_members_of_module_defaults_are_left_out():
     ModuleRunner.run_action(runner, "keyops.lifecycle.csr", {"keys": [{"key": "/a", "pin": OMIT}]}, {"omit": OMIT})
 
     assert runner._task.copy().args == {"vault": {"path": "/vault.db"}, "keys": [{"key": "/a"}]}
+
+
+def test_a_nested_module_gets_the_defaults_of_the_group_policy():
+    runner = mock.MagicMock()
+    runner._templar.template = lambda value: value
+    runner._shared_loader_obj.action_loader.get().argument_spec = {"policy": {}}
+    runner._task.module_defaults = [{"group/keyops.lifecycle.policy": {"policy": "default"}}]
+
+    ModuleRunner.run_action(runner, "keyops.lifecycle.csr", {}, {})
+
+    assert runner._task.copy().args == {"policy": "default"}

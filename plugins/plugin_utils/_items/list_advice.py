@@ -1,0 +1,9 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The advice for a key that none of a host's lists declares."""
+
+from __future__ import annotations
+
+DECLARE_ROLE = "If a role declares it, add this line to the host's inventory variables: keyops_keys__ROLE: {role: ROLE}"
