@@ -149,6 +149,6 @@ def test_roles_and_playbooks_pass_the_policy_to_every_check():
     omitting = set()
     for path in (*ROOT.glob("roles/*/*/*.yml"), *ROOT.glob("playbooks/**/*.yml")):
         for task in _walk_tasks(yaml.load(path.read_text(), yaml.CSafeLoader)):
-            if any("policy" not in task[action] for action in checking.intersection(task)):
+            if any(task[action].get("policy") is None for action in checking.intersection(task)):
                 omitting.add(str(path.relative_to(ROOT)))
     assert omitting == WITHOUT_POLICY.keys()
