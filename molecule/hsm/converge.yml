@@ -39,12 +39,12 @@
     - name: Every token and key must be made and archived once, and a check run must say so too
       ansible.builtin.assert:
         that:
-          - __keyops_provisioned.tokens.results | map(attribute='action') == [from_nothing | ternary('initialized', 'kept')]
-          - __keyops_provisioned.generated.results | map(attribute='action') | unique == [from_nothing | ternary('created', 'kept')]
-          - __keyops_provisioned.archived.results | map(attribute='changed') | unique == [from_nothing]
-          - __keyops_provisioned.archived.results | map(attribute='state') | unique == ['archived']
-          - __keyops_provisioned.archived.results | length == keyops_keys | keyops.lifecycle.key_options('key_archive') | length
-        fail_msg: "{{ __keyops_provisioned | to_nice_yaml }}"
+          - keyops_provisioned.tokens.results | map(attribute='action') == [from_nothing | ternary('initialized', 'kept')]
+          - keyops_provisioned.generated.results | map(attribute='action') | unique == [from_nothing | ternary('created', 'kept')]
+          - keyops_provisioned.archived.results | map(attribute='changed') | unique == [from_nothing]
+          - keyops_provisioned.archived.results | map(attribute='state') | unique == ['archived']
+          - keyops_provisioned.archived.results | length == keyops_keys | keyops.lifecycle.key_options('key_archive') | length
+        fail_msg: "{{ keyops_provisioned | to_nice_yaml }}"
         quiet: true
       vars:
         from_nothing: "{{ before | selectattr('path', 'search', 'token[.]object$') | length == 0 }}"

@@ -121,9 +121,9 @@
     - name: The keys must stay as they came back, and their archive must stand
       ansible.builtin.assert:
         that:
-          - __keyops_provisioned.generated is not changed
-          - __keyops_provisioned.generated.results | map(attribute='key_id') == before_loss.results[:2] | map(attribute='key_id')
-          - __keyops_provisioned.archived is not changed
-          - __keyops_provisioned.archived.results | map(attribute='state') | unique == ['archived']
-        fail_msg: "{{ {'generated': __keyops_provisioned.generated, 'archived': __keyops_provisioned.archived} | to_nice_yaml }}"
+          - keyops_provisioned.generated is not changed
+          - keyops_provisioned.generated.results | map(attribute='key_id') == before_loss.results[:2] | map(attribute='key_id')
+          - keyops_provisioned.archived is not changed
+          - keyops_provisioned.archived.results | map(attribute='state') | unique == ['archived']
+        fail_msg: "{{ {'generated': keyops_provisioned.generated, 'archived': keyops_provisioned.archived} | to_nice_yaml }}"
         quiet: true

@@ -19,13 +19,13 @@
     - name: Every key must be made and archived once, and a check run must say so too
       ansible.builtin.assert:
         that:
-          - __keyops_provisioned.generated is changed == from_nothing
-          - __keyops_provisioned.generated.results | map(attribute='action') | unique == [from_nothing | ternary('created', 'kept')]
-          - __keyops_provisioned.archived is changed == from_nothing
-          - __keyops_provisioned.archived.results | length == to_archive | length
-          - __keyops_provisioned.archived.results | map(attribute='state') | unique == ['archived']
-          - __keyops_provisioned.archived.results | map(attribute='changed') | unique == [from_nothing]
-        fail_msg: "{{ {'from_nothing': from_nothing, 'generated': __keyops_provisioned.generated, 'archived': __keyops_provisioned.archived} | to_nice_yaml }}"
+          - keyops_provisioned.generated is changed == from_nothing
+          - keyops_provisioned.generated.results | map(attribute='action') | unique == [from_nothing | ternary('created', 'kept')]
+          - keyops_provisioned.archived is changed == from_nothing
+          - keyops_provisioned.archived.results | length == to_archive | length
+          - keyops_provisioned.archived.results | map(attribute='state') | unique == ['archived']
+          - keyops_provisioned.archived.results | map(attribute='changed') | unique == [from_nothing]
+        fail_msg: "{{ {'from_nothing': from_nothing, 'generated': keyops_provisioned.generated, 'archived': keyops_provisioned.archived} | to_nice_yaml }}"
         quiet: true
       vars:
         from_nothing: "{{ before | selectattr('path', 'search', '[.]key$') | length == 0 }}"

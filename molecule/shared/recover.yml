@@ -77,7 +77,7 @@
       ansible.builtin.assert:
         that:
           - __keyops_recovery is not changed
-          - __keyops_provisioned.generated is not changed
-          - __keyops_provisioned.archived is not changed
-        fail_msg: "{{ {'generated': __keyops_provisioned.generated, 'archived': __keyops_provisioned.archived} | to_nice_yaml }}"
+          - keyops_provisioned.generated is not changed
+          - keyops_provisioned.archived is not changed
+        fail_msg: "{{ {'generated': keyops_provisioned.generated, 'archived': keyops_provisioned.archived} | to_nice_yaml }}"
         quiet: true

@@ -14,7 +14,7 @@
       {{ __keyops_service_down | default(false)
          or __keyops_results | selectattr('services.is_down', 'defined') | selectattr('services.is_down') | list != [] }}
   vars:
-    __keyops_results: "{{ [__keyops_provisioned | default({}), keyops_rotation | default({}), __keyops_served | default({})] }}"
+    __keyops_results: "{{ [keyops_provisioned | default({}), keyops_rotation | default({}), __keyops_served | default({})] }}"
     # If sudo refuses one of Ansible's own modules, the message lacks the reason.
     __keyops_cause: >-
       {{ "sudo's setting requiretty refuses pipelined modules. End sudoers with the line 'Defaults:ACCOUNT !requiretty'."

@@ -13,6 +13,8 @@ __keyops_all_issuers: >-
   {{ (__keyops_samples.issuers | map('extract', hostvars) | map(attribute='keyops_issuer', default={}) | list
       + __keyops_samples.issuers | map('extract', hostvars) | map(attribute='keyops_keys', default=[]) | select
         | map('map', attribute='issuer', default={}) | map('list') | flatten(levels=1)
+      + query('keyops.lifecycle.declared_keys', *__keyops_samples.issuers, default=none) | select
+        | map('map', attribute='issuer', default={}) | map('list') | flatten(levels=1)
       + __keyops_samples.issuers | map('extract', hostvars) | map(attribute='keyops_people_keys', default=[]) | select
         | map('map', attribute='issuer', default={}) | map('list') | flatten(levels=1))
      | select | unique }}

@@ -6,13 +6,13 @@
 
 from __future__ import annotations
 
+from ..module_utils._errors import OptionError
 from ..module_utils._protocol._host_needs import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._host_needs import ARGUMENT_SPEC
-from ..plugin_utils._ansible import fact_names, guards
+from ..plugin_utils._ansible import guards, key_lists
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._ansible.variable_scope import VariableScope
 from ..plugin_utils._provisioning import host_preparation
 
 
@@ -24,5 +24,8 @@ class ActionModule(LifecycleAction):
     _requires_connection = False
 
     def _run_entry_file(self, _task: ControllerTask[Options]) -> TaskResult:
-        scope = VariableScope(self._templar, fact_names.mark(self._templar, self._variables))
+        try:
+            scope = key_lists.open_scope(self._templar, self._variables)
+        except OptionError:  # provision reports it, and checks the library again before it generates a key
+            return {"changed": False, "needs_secret_sharing": False}
         return {"changed": False, "needs_secret_sharing": host_preparation.needs_secret_sharing(scope)}

@@ -9,7 +9,7 @@ from __future__ import annotations
 from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.host_retirement import Options
 from ..modules.host_retirement import ARGUMENT_SPEC
-from ..plugin_utils._ansible import fact_names, guards, host_samples
+from ..plugin_utils._ansible import guards, host_samples, key_lists
 from ..plugin_utils._ansible.ansible_internals import evaluate, iterate_host_variables, read_host_variables
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
@@ -62,14 +62,14 @@ class ActionModule(LifecycleAction):
             return set()
         hosts = set(samples["without_keys"])
         has_own_keys = own_host in self._variables["groups"]["all"] and own_host not in hosts
-        if self._variables.get("keyops_keys") and not has_own_keys:
+        if key_lists.has_keys(self._variables) and not has_own_keys:
             return set()  # the play may declare keys for all hosts
         return hosts
 
     def _read_declared(self, host: str) -> list[Declaration] | None:
         """Return the items of ``keyops_keys`` for a host of the inventory, or None if it cannot be evaluated."""
         _name, variables, _own = next(iterate_host_variables([host], self._variables))
-        if not variables.get("keyops_keys"):
+        if not key_lists.has_keys(variables):
             return []
-        keys = evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys")
+        keys = key_lists.evaluate_all(self._templar, variables)
         return None if keys is None else declarations.read_leniently(keys)

@@ -11,7 +11,7 @@ from ..module_utils._protocol.inventory_check import Options
 from ..modules.inventory_check import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards, host_patterns
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._validation import inventory_mistakes
+from ..plugin_utils._validation import hidden_lists, inventory_mistakes
 from ..plugin_utils._validation.inventory_action import InventoryAction
 
 
@@ -30,6 +30,8 @@ class ActionModule(InventoryAction):
             return {"changed": False, "results": [], "warnings": warnings}
         if task.params["pattern"] is None:
             hosts = list(self._read_hosts(task.params["hosts"] or self._variables["ansible_play_hosts_all"]))
+            for warning in hidden_lists.warn_of_role(self._variables, [host.name for host in hosts]):
+                self._warn(warning)
             return inventory_mistakes.check(hosts, task.params["strict"], task.params["only_if_strict"])
         if task.params["variables"]:
             inventory_mistakes.require_variables(task.params["variables"], self._read_hosts(task.hosts))

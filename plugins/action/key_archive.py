@@ -10,7 +10,7 @@ from typing import Any
 
 from ..module_utils._protocol.common import TaskResult
 from ..modules.key_archive import ARGUMENT_SPEC
-from ..plugin_utils._ansible import guards
+from ..plugin_utils._ansible import guards, role_drift
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._ansible.variable_scope import VariableScope
@@ -36,7 +36,11 @@ class ActionModule(LifecycleAction):
             return run(task)
         # Not at the top: the schema of keyops_keys is slow to load, and only the role needs it here.
         from ..plugin_utils._archive import key_locations
+        from ..plugin_utils._certificates import role_names
         from ..plugin_utils._items import declarations
 
-        declared = VariableScope(self._templar, self._variables).read_items("__keyops_keys", _SELECTING_OPTIONS)
-        return run(task, key_locations.list_signing_files(declarations.read(declared)))
+        role_drift.check(self._templar, self._variables, task.warn)
+        scope = VariableScope(self._templar, self._variables)
+        declared = declarations.read(scope.read_items("__keyops_keys", (*_SELECTING_OPTIONS, declarations.ROLE)))
+        optional = {item.key: role_names.explain_missing(task.host, item, "key") for item in declared if item.role}
+        return run(task, key_locations.list_signing_files(declared), optional)

@@ -14,11 +14,10 @@ from ..module_utils._protocol.common import TaskResult
 from ..module_utils._protocol.key_compromise import Options
 from ..module_utils._remedies import offer
 from ..modules.key_compromise import ARGUMENT_SPEC
-from ..plugin_utils._ansible import fact_names, guards
+from ..plugin_utils._ansible import guards, key_lists
 from ..plugin_utils._ansible.ansible_internals import iterate_host_variables, read_host_variables
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
-from ..plugin_utils._ansible.variable_scope import VariableScope
 from ..plugin_utils._incidents import failed_replacements
 from ..plugin_utils._items import declarations
 from ..plugin_utils._owners import declared_owners
@@ -56,7 +55,7 @@ class ActionModule(LifecycleAction):
         for host in given.union(task.hosts):
             variables = read_host_variables(host, self._variables) if host in hosts_to_read else {}
             # A host with keys counts as not searched when the operator leaves it out.
-            if host in given or (host != "localhost" and "keyops_keys" in variables):
+            if host in given or (host != "localhost" and key_lists.is_defined(variables)):
                 fleet.append(host)
             if isinstance(variables.get(name), Mapping):
                 found[host] = {**variables[name], **failed_replacements.describe(variables)}
@@ -70,13 +69,13 @@ class ActionModule(LifecycleAction):
         owned = []
         other_hosts = []
         for host, variables, _own in iterate_host_variables(task.hosts, self._variables):
-            if not variables.get("keyops_keys"):
+            if not key_lists.has_keys(variables):
                 continue
             if task.uses_other_vault(host):
                 other_hosts.append(host)
                 continue
-            scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
             try:
+                scope = key_lists.open_scope(self._templar, variables)
                 items = declarations.read(scope.read_items("keyops_keys", declared_owners.OPTIONS))
                 owned += declared_owners.read(host, items, scope.read("keyops_key_owner"))
             except OptionError as error:

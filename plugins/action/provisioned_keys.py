@@ -12,7 +12,7 @@ from typing import Any
 
 from ..module_utils._protocol.common import TaskResult
 from ..modules.provisioned_keys import ARGUMENT_SPEC
-from ..plugin_utils._ansible import fact_names, guards
+from ..plugin_utils._ansible import fact_names, guards, run_files
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.declared_cas import DeclaredCas
 from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
@@ -75,5 +75,15 @@ class ActionModule(LifecycleAction):
         if any(item["format"] == "age" for item in task.params["generate"]):
             # A released result that only age keys have. It is a fact, so that other hosts and later plays can read it
             # without a further task on every host.
-            result["ansible_facts"] = {"keyops_age_recipients": result["archived"].get("recipients", {})}
+            result["ansible_facts"] = {"keyops_age_recipients": self._add_earlier_recipients(task, result)}
         return result
+
+    def _add_earlier_recipients(self, task: ControllerTask[Any], result: TaskResult) -> dict[str, list[str]]:
+        """Return the recipients of the task's age identities, and of the host's others from earlier in the run."""
+        name = f"age recipients {task.host}"
+        own_keys = {item["key"] for item in task.params["generate"]}
+        earlier = run_files.read(name) or {}
+        recipients = {key: value for key, value in earlier.items() if key not in own_keys}
+        recipients.update(result["archived"].get("recipients", {}))
+        run_files.write(name, recipients)
+        return recipients

@@ -13,7 +13,7 @@ from typing import Any
 from ..module_utils._errors import OptionError
 from ..module_utils._protocol.common import TaskResult
 from ..modules.rotated_keys import ARGUMENT_SPEC
-from ..plugin_utils._ansible import fact_names, guards, run_notes
+from ..plugin_utils._ansible import fact_names, guards, key_lists, run_notes
 from ..plugin_utils._ansible.ansible_internals import evaluate, iterate_host_variables, read_registered
 from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.disk_variable import DiskVariable
@@ -64,7 +64,7 @@ class ActionModule(LifecycleAction):
         if "progress" not in result:
             return result
         progress = Progress.load(result["progress"])
-        progress.names.update(self._names)
+        progress.names = {**self._names, **progress.names}
         if progress.names:  # without facts, they are those of the keys' certificates
             unknown_names.add_to_rows(progress.requests.waiting, progress.names)
             result["progress"] = progress.dump()
@@ -152,7 +152,13 @@ class ActionModule(LifecycleAction):
             scope=self._name_scope(),
             play=run_notes.name_play(self._variables),
         )
-        return rotated_keys.run(task, peers, self._declared)
+        return rotated_keys.run(task, peers, self._declared, self._read_trusted_roots)
+
+    def _read_trusted_roots(self) -> object:
+        """Return ``keyops_trusted_roots``, unless the host has reported it as a fact."""
+        if "keyops_trusted_roots" in self._variables.get("ansible_facts", ()):
+            return None
+        return evaluate(self._templar, self._variables, "keyops_trusted_roots")
 
     def _name_scope(self) -> str:
         """Return ``Peers.scope``. A host that has a result already may be running the same play a second time."""
@@ -164,7 +170,7 @@ class ActionModule(LifecycleAction):
     def _list_keys(self, host: str) -> Iterator[str]:
         """Yield the reference of each key, and the device of each disk, that a host declares."""
         [(_name, variables, _own)] = iterate_host_variables([host], self._variables)
-        keys = evaluate(self._templar, fact_names.mark(self._templar, variables), "keyops_keys")
+        keys = key_lists.evaluate_all(self._templar, variables)
         yield from (item.key for item in declarations.read_leniently(keys) if item.has_key)
         try:
             disks = DiskVariable(self._templar, variables).read_without_credentials()
@@ -190,6 +196,6 @@ class ActionModule(LifecycleAction):
     def _find_unanswered(self, hosts: Sequence[str]) -> str | None:
         """Return the first of these hosts that has keys, but no result."""
         for name, _variables, own in iterate_host_variables(hosts, self._variables):
-            if _RESULT not in own and "keyops_keys" in own:
+            if _RESULT not in own and key_lists.is_defined(own):
                 return name
         return None

@@ -2,19 +2,21 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Return the declared keys in a play that has no facts."""
+"""Return the declared keys from all lists of a host, also in a play that has no facts."""
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: declared_keys
-short_description: Read keyops_keys in a play without facts
+short_description: Read a host's keys from all its lists, also in a play without facts
 version_added: 1.2.0
 author:
   - keyops.lifecycle maintainers (@keyops)
 description:
-  - Returns the variable C(keyops_keys), even if C(names), C(subject) or C(subject_alt_name) of an item use facts that
-    the play lacks. Such an option has a placeholder, for which no CSR can be written.
+  - Returns a host's keys, which are C(keyops_keys) and every C(keyops_keys__NAME). If a play or a role sets
+    C(keyops_keys), it returns only that list.
+  - C(names), C(subject) or C(subject_alt_name) of an item may use facts that the play lacks. Such an option has a
+    placeholder, for which no CSR can be written.
   - M(keyops.lifecycle.provisioned_keys) and M(keyops.lifecycle.rotated_keys) gather the facts for the placeholders.
 options:
   _terms:
@@ -22,7 +24,9 @@ options:
     type: list
     elements: str
   default:
-    description: The result for a host whose items need no placeholder, instead of its variable.
+    description:
+      - The result for a host that has only C(keyops_keys) and needs no placeholder, instead of that variable.
+      - With this option, lists that cannot be joined do not fail the lookup, but the module or filter that gets them.
     type: raw
   disks:
     description:
@@ -51,9 +55,11 @@ from ansible.errors import AnsibleLookupError
 from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._errors import OptionError
-from ..plugin_utils._ansible import fact_names
-from ..plugin_utils._ansible.ansible_internals import read_host_variables
+from ..plugin_utils._ansible import key_lists
+from ..plugin_utils._ansible.ansible_internals import evaluate_lazily, read_host_variables
 from ..plugin_utils._ansible.disk_variable import DiskVariable
+from ..plugin_utils._ansible.variable_names import KEYS
+from ..plugin_utils._items import declarations
 
 
 class LookupModule(LookupBase):
@@ -66,14 +72,21 @@ class LookupModule(LookupBase):
         for written in (read_host_variables(host, variables) for host in terms) if terms else [variables]:
             if kwargs.get("disks"):
                 results.append(self._read_disks(written))
-                continue
-            marked = fact_names.mark(self._templar, written)
-            if marked is written and "default" in kwargs:
-                results.append(kwargs["default"])
             else:
-                templar = self._templar.copy_with_new_env(available_variables=marked)
-                results.append(templar.template(marked.get(fact_names.VARIABLE, [])))
+                results.append(self._read_keys(written, kwargs))
         return results
+
+    def _read_keys(self, variables: dict[str, Any], options: dict[str, Any]) -> object:
+        try:
+            joined = key_lists.read_selected(self._templar, variables)
+        except OptionError as error:
+            if "default" not in options:
+                raise AnsibleLookupError(str(error)) from None
+            # In a condition, an error would be printed three times, and in the audit it would stop all hosts.
+            return [{declarations.LIST_MISTAKE: str(error)}]
+        if joined is variables and "default" in options:
+            return options["default"]
+        return evaluate_lazily(self._templar, joined, joined.get(KEYS, []))
 
     def _read_disks(self, variables: dict[str, Any]) -> object:
         try:

@@ -37,8 +37,7 @@ from ansible.plugins.lookup import LookupBase
 
 from ..module_utils._algorithms import is_post_quantum
 from ..module_utils._errors import OptionError
-from ..plugin_utils._ansible import fact_names
-from ..plugin_utils._ansible.variable_scope import VariableScope
+from ..plugin_utils._ansible import key_lists
 
 
 class LookupModule(LookupBase):
@@ -46,8 +45,8 @@ class LookupModule(LookupBase):
 
     def run(self, terms: list[str], variables: dict[str, Any] | None = None, **kwargs: Any) -> list[bool]:
         """Return a list with the answer for the current host."""
-        scope = VariableScope(self._templar, fact_names.mark(self._templar, variables or {}))
         try:
+            scope = key_lists.open_scope(self._templar, variables or {})
             items = scope.read_items("keyops_keys", ["algorithm"])
         except OptionError:  # the list may depend on later tasks; whatever uses the keys fails with the cause
             return [False]

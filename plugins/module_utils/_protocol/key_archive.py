@@ -73,12 +73,15 @@ class Row(TypedDict):
 
 
 class _OptionalRequest(TypedDict, total=False):
-    """The members about declared locations that the step is not for."""
+    """The members that only some tasks send."""
 
-    #: Their archived keys may not move. Each has the ID of the key that the vault expects there, or is empty.
+    #: Other declared locations, whose archived keys may not move. Each has the ID of the key that the vault expects
+    #: there, or is empty.
     reserved: dict[str, str]
     #: The signing keys in these files are reported.
     other_files: list[str]
+    #: The locations of those of the step's own keys that need not exist yet.
+    optional: list[str]
 
 
 class FactsRequest(_OptionalRequest):

@@ -75,7 +75,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         further_items: list[protocol.KeyItem] = [{**items[index], "key": key} for key, index in further_indexes.items()]
 
         extended_task = replace(task, params={**task.params, "keys": [*items, *further_items]})
-        examined, warnings = examine_keys(extended_task, stores, expected=expected)
+        examined, warnings = examine_keys(extended_task, stores, expected, optional=request.get("optional", ()))
         opened = stores.collect_certificates().opened
         if task.params["predecessors"]:
             # Imported here: few tasks ask for predecessors.

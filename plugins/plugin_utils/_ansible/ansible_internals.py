@@ -26,6 +26,11 @@
 - ``_uuid`` of a play is the same in all its batches, and differs each time that its playbook is imported.
 - The task, its play, its connection and its variable manager have no documented interface; ``ModuleRunner`` wraps them.
 - ``find_vars_files`` of the loader applies Ansible's rules for the names of files in group_vars and host_vars.
+- ``hostvars`` leads to the loader, the groups and the variable manager. A copy of that without its caches of
+  ``set_fact`` and ``include_vars`` returns what another run would see.
+- ``_get_collection_role_path`` finds a role in a collection.
+- ``Origin`` or, before ansible-core 2.19, ``ansible_pos`` names the file in which a value was written.
+- A templar's ``_engine`` evaluates the members of a list only when a template reads them.
 - ``split_host_pattern`` and the class of the lookup ``inventory_hostnames`` interpret host patterns.
 
 Signatures vary between ansible-core 2.16 and 2.22, so the overrides pass on any further arguments and return values.
@@ -39,11 +44,12 @@ import contextlib
 import dataclasses
 import functools
 import gc
+import inspect
 import os
 import re
 import shlex
 import subprocess
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO, Any
 
@@ -55,13 +61,16 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.plugins.loader import action_loader, filter_loader, lookup_loader, test_loader
 from ansible.plugins.lookup import inventory_hostnames
+from ansible.utils.collection_loader._collection_finder import _get_collection_role_path
+from ansible.vars.hostvars import HostVars
+from ansible.vars.plugins import get_vars_from_inventory_sources
 
 from ...module_utils import _sync_points
 from ...module_utils._errors import AnsibleNotKnown, HostError, OptionError
 from ...module_utils._formats.names import escape_controls
 from ...module_utils._protocol.common import TaskResult
 from . import host_output, host_process, sudo_settings
-from .variable_names import REUSE_PROCESS
+from .variable_names import KEYS, REUSE_PROCESS, list_key_lists
 
 _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
 #: The only member of an option that could not be evaluated.
@@ -596,20 +605,113 @@ def iterate_host_variables(
 ) -> Iterator[tuple[str, dict[str, Any], set[str]]]:
     """Yield each host's name, its unevaluated variables, and the names of those that belong to the host itself.
 
-    The variables also include those of the current play, role and task; the set of names does not.
+    The variables also include those of the current play, role and task; the set of names does not. Where the inventory
+    has several lists of keys, the list that a caller passes is its own host's, and is left out.
     """
     hostvars = task_vars["hostvars"]
     own = hostvars.raw_get(task_vars["inventory_hostname"])
     shared = {name: value for name, value in task_vars.items() if name not in own}
+    without_keys = {name: value for name, value in shared.items() if name != KEYS}
+    if list_key_lists(own):
+        shared = without_keys
     for host in hosts:
         written = hostvars.raw_get(host)
-        yield host, {**shared, **written}, set(written)
+        has_lists = KEYS in shared and list_key_lists(written)
+        yield host, {**(without_keys if has_lists else shared), **written}, set(written)
 
 
 def read_host_variables(host: str, task_vars: Mapping[str, Any]) -> dict[str, Any]:
     """Return a host's unevaluated variables, without those of the current play."""
     hostvars = task_vars["hostvars"]
     return {**hostvars.raw_get(host), "hostvars": hostvars}
+
+
+def read_inventory_variables(
+    variables: Mapping[str, Any], kept_facts: Collection[str] = (), reads_playbook_dir: bool = True
+) -> dict[str, Any]:
+    """Return a host's unevaluated variables without those of the play, of ``set_fact`` and of ``include_vars``.
+
+    Args:
+        kept_facts: The names from ``set_fact`` to keep.
+        reads_playbook_dir: Whether the ``group_vars`` and ``host_vars`` next to the playbook count.
+    """
+    host = variables["inventory_hostname"]
+    hostvars = variables["hostvars"]
+    original = hostvars._variable_manager
+    facts = original._nonpersistent_fact_cache.get(host, {})
+    manager = object.__new__(type(original))  # copy.copy would drop its loader before ansible-core 2.19
+    vars(manager).update(vars(original))
+    manager._nonpersistent_fact_cache = {host: {name: facts[name] for name in kept_facts if name in facts}}
+    manager._vars_cache = {}
+    manager.safe_basedir = original.safe_basedir and reads_playbook_dir
+    return read_host_variables(host, {"hostvars": HostVars(hostvars._inventory, manager, hostvars._loader)})
+
+
+def list_run_variables(variables: Mapping[str, Any]) -> set[str]:
+    """Return the names that -e, ``set_fact`` or ``include_vars`` have set for a host, which override a role's vars."""
+    host = variables["inventory_hostname"]
+    manager = variables["hostvars"]._variable_manager
+    return {*manager.extra_vars, *manager._nonpersistent_fact_cache.get(host, ()), *manager._vars_cache.get(host, ())}
+
+
+@dataclasses.dataclass(frozen=True, repr=False)
+class InventoryGroup:
+    """A group, with some of the unevaluated variables that it defines itself."""
+
+    name: str
+    ancestors: frozenset[str]
+    priority: int
+    variables: Mapping[str, object]
+
+
+def read_group(name: str, prefix: str, variables: Mapping[str, Any]) -> InventoryGroup:
+    """Return a group of the inventory with its variables that begin with a prefix."""
+    inventory = variables["hostvars"]._inventory
+    group = inventory.groups[name]
+    from_files = get_vars_from_inventory_sources(get_loader(variables), inventory._sources, [group], "task")
+    defined = {**group.get_vars(), **from_files}
+    selected = {variable: value for variable, value in defined.items() if variable.startswith(prefix)}
+    return InventoryGroup(name, frozenset(parent.name for parent in group.get_ancestors()), group.priority, selected)
+
+
+def get_loader(variables: Mapping[str, Any]) -> Any:
+    """Return the loader of the run to which a host's variables belong. It has the passwords of Ansible Vault."""
+    return variables["hostvars"]._loader
+
+
+def find_collection_role(name: str) -> str | None:
+    """Return the directory of a role with a fully qualified name, or None if no collection has it."""
+    found = _get_collection_role_path(name) if re.fullmatch(r"\w+(\.\w+){2,}", name) else None
+    return str(found[1]) if found else None
+
+
+def find_role_files(directory: str, extensions: Sequence[str], loader: Any) -> list[str]:
+    """Return the files that Ansible reads from a role's ``defaults`` or ``vars``, in their order."""
+    return [os.fsdecode(path) for path in loader.find_vars_files(directory, "main", list(extensions), True)]
+
+
+def load_variables(path: str, loader: Any) -> object:
+    """Return the content of a YAML file, whose templates Ansible will evaluate. Raise AnsibleError on failure."""
+    if "trusted_as_template" in inspect.signature(loader.load_from_file).parameters:  # since ansible-core 2.19
+        return loader.load_from_file(path, trusted_as_template=True)
+    return loader.load_from_file(path)
+
+
+def find_source_file(value: object) -> str | None:
+    """Return the path of the YAML file in which an unevaluated value was written, or None if it is unknown."""
+    try:
+        from ansible._internal._datatag._tags import Origin
+    except ImportError:  # before ansible-core 2.19
+        path = getattr(value, "ansible_pos", (None,))[0]
+    else:
+        path = getattr(Origin.get_tag(value), "path", None)
+    return str(path) if path else None
+
+
+def evaluate_lazily(templar: Any, variables: Mapping[str, Any], value: object) -> object:
+    """Evaluate a lookup's result with these variables. Since ansible-core 2.19, a member waits until it is read."""
+    own_templar = templar.copy_with_new_env(available_variables=variables)
+    return getattr(own_templar, "_engine", own_templar).template(value)
 
 
 def read_registered(host: str, task_vars: Mapping[str, Any], name: str, default: object = None) -> Any:

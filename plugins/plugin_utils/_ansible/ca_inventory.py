@@ -19,7 +19,7 @@ from ...module_utils._formats import canonical
 from ...module_utils._stores.location import KeyLocation
 from .._items import typed
 from .._items.declarations import Declaration
-from . import controller_paths, fact_names, named_hosts, run_logins, run_notes
+from . import controller_paths, key_lists, named_hosts, run_logins, run_notes
 from .ansible_internals import iterate_host_variables
 from .declared_cas import DeclaredCas, build_address
 from .variable_scope import VariableScope
@@ -166,7 +166,7 @@ class CaInventory:
         if host != variables["inventory_hostname"]:
             _name, variables, _own = next(iterate_host_variables([host], variables))
         refuse_facts(variables, (*_LISTS, "keyops_issuer"))
-        return VariableScope(self._templar, fact_names.mark(self._templar, variables))
+        return key_lists.open_scope(self._templar, variables)
 
 
 def refuse_facts(variables: Mapping[str, Any], names: tuple[str, ...]) -> None:

@@ -17,7 +17,7 @@ from ...module_utils._errors import OptionError
 from ...module_utils._formats import canonical
 from ...module_utils._remedies import offer
 from ...module_utils._stores.location import KeyLocation
-from . import fact_names, named_hosts, run_logins, run_notes
+from . import key_lists, named_hosts, run_logins, run_notes
 from .ansible_internals import iterate_host_variables, read_host_variables
 from .variable_scope import VariableScope
 
@@ -148,7 +148,7 @@ class DeclaredCas:
         if not is_own and host not in self._hosts:
             return False
         visible = self._variables if is_own else read_host_variables(self._own_host, self._variables)
-        if "keyops_keys" not in visible:
+        if not key_lists.is_defined(visible):
             return True
         try:
             items = self._open_scope(host).read_items("keyops_keys", ("key", "state"))
@@ -193,8 +193,8 @@ class DeclaredCas:
     def _read_item(self, host: str, key: str) -> DeclaredCa | None:
         if host != self._own_host and host not in self._hosts:
             return None
-        scope = self._open_scope(host)
         try:
+            scope = self._open_scope(host)
             items = scope.read_items("keyops_keys", ("key", "purpose", "state"))
             positions = [position for position, item in enumerate(items) if _declares_ca(item, key)]
             if not positions:
@@ -212,7 +212,7 @@ class DeclaredCas:
         variables = self._variables
         if host != self._own_host:
             _name, variables, _own = next(iterate_host_variables([host], variables))
-        return VariableScope(self._templar, fact_names.mark(self._templar, variables))
+        return key_lists.open_scope(self._templar, variables)
 
 
 def _declares_ca(item: Mapping[str, object], key: str) -> bool:

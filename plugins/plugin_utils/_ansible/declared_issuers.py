@@ -20,7 +20,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ...module_utils._errors import OptionError
 from ...module_utils._formats import canonical
 from ...module_utils._stores.location import KeyLocation
-from . import fact_names, run_logins, run_notes
+from . import fact_names, key_lists, run_logins, run_notes
 from .ansible_internals import iterate_host_variables
 from .declared_cas import CaAddress, build_address
 from .variable_scope import VariableScope
@@ -58,8 +58,8 @@ class DeclaredIssuers:
         if host not in self._variables.get("groups", {}).get("all", ()):
             return False
         [(_name, variables, _own)] = iterate_host_variables([host], self._variables)
-        scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
         try:
+            scope = key_lists.open_scope(self._templar, variables)
             items = scope.read_items("keyops_keys", ("key", "purpose", "usage"))
             if scope.read_list("keyops_disks") or variables.get("keyops_people") or not all(map(_may_be_ca, items)):
                 return False
@@ -91,7 +91,10 @@ class DeclaredIssuers:
 
     def _read(self, variables: Mapping[str, Any]) -> Iterator[_NamedCa]:
         """Yield the CAs that one host names. Its own tasks report what cannot be evaluated."""
-        scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
+        try:
+            scope = key_lists.open_scope(self._templar, variables)
+        except OptionError:
+            scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
         issuers = [variables.get("keyops_issuer")]
         for name in ("keyops_keys", "keyops_people_keys"):
             try:

@@ -18,9 +18,9 @@ from ...module_utils._errors import OptionError
 from .._items import declarations, unknown_names
 from .._items.declarations import Declaration
 from .._items.unknown_names import Names
+from .variable_names import KEYS, list_key_lists
 from .variable_scope import NOT_SEARCHED, VariableScope
 
-VARIABLE = "keyops_keys"
 #: Host names and addresses. Never the environment, which may hold secrets.
 SUBSETS = ["!all", "!min", "platform", "network"]
 
@@ -51,7 +51,7 @@ def resolve(templar: Any, variables: Mapping[str, Any], facts: Mapping[str, obje
 
     def evaluate(option: str, template: object) -> object:
         try:
-            return scope.evaluate_fully(template, f"{VARIABLE}: {option}")
+            return scope.evaluate_fully(template, f"{KEYS}: {option}")
         except OptionError as error:
             raise OptionError(
                 f"{error}. Only the host's own names and addresses were gathered, and not into hostvars; for other "
@@ -59,22 +59,25 @@ def resolve(templar: Any, variables: Mapping[str, Any], facts: Mapping[str, obje
             ) from None
 
     resolved = _Rewriter(templar, variables, evaluate).rewrite()
-    items = VariableScope(templar, resolved).read_items(VARIABLE, (*_EXPANDED_OPTIONS, *unknown_names.OPTIONS))
+    items = []
+    for name in (KEYS, *list_key_lists(variables)):
+        items += VariableScope(templar, resolved).read_items(name, (*_EXPANDED_OPTIONS, *unknown_names.OPTIONS))
     none: Names = {"subject": None, "subject_alt_name": []}
     return {item.key: {**none, **unknown_names.read(item.options)} for item in declarations.read(items)}
 
 
 def fill(declared: Sequence[Declaration], names_by_key: Mapping[str, Names]) -> list[Declaration]:
-    """Return the declarations with the unknown names replaced by those that are given."""
+    """Return the declarations with the given names in place of unknown ones, and of those in a role's list."""
     filled = []
     for item in declared:
         names = names_by_key.get(item.key)
-        filled.append(item.fill_names(names) if names and item.has_unknown_names else item)
+        is_open = item.has_unknown_names or item.role
+        filled.append(item.fill_names(names) if names and is_open else item)
     return filled
 
 
 class _Rewriter:
-    """Replaces the names that lack facts, in ``keyops_keys`` and in the variables from which that list is built."""
+    """Replaces the names that lack facts, in the lists of keys and in the variables from which they are built."""
 
     def __init__(self, templar: Any, variables: Mapping[str, Any], replace: _Replace) -> None:
         self._variables = variables
@@ -86,7 +89,8 @@ class _Rewriter:
 
     def rewrite(self) -> Mapping[str, Any]:
         """Return the variables with those names replaced."""
-        self._visit(VARIABLE, is_request=False)
+        for name in (KEYS, *list_key_lists(self._variables)):
+            self._visit(name, is_request=False)
         return {**self._variables, **self._rewritten} if self._rewritten else self._variables
 
     def _visit(self, name: str, is_request: bool) -> None:
@@ -128,7 +132,7 @@ class _Rewriter:
         if _FACTS not in names and not any(name.startswith(_PREFIX) and name not in self._variables for name in names):
             return False
         try:
-            self._scope.evaluate_fully(template, VARIABLE)
+            self._scope.evaluate_fully(template, KEYS)
         except OptionError:  # ``resolve`` reports any cause that remains with the facts
             return True
         return False

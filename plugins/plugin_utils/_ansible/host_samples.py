@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Hashable, Iterable, Mapping
 
-from . import duty_logins
+from . import duty_logins, variable_names
 
 #: The variable in which a playbook has the samples.
 VARIABLE = "__keyops_samples"
@@ -47,9 +47,13 @@ def select(hosts: Iterable[tuple[str, Mapping[str, object]]]) -> dict[str, list[
     without_keys = []
     for host, written in hosts:
         keys = written.get("keyops_keys")
-        if not keys:
+        other_lists = [written[name] for name in variable_names.list_key_lists(written)]
+        if not (keys or any(other_lists)):
             without_keys.append(host)
         issuers = [_reduce_to_issuers(keys), _reduce_to_issuers(written.get("keyops_people_keys"))]
+        issuers += map(_reduce_to_issuers, other_lists)
+        if any(isinstance(line, Mapping) for line in other_lists):  # a role's issuer may use any variable of the host
+            issuers.append(host)
         variables = {**written, _ISSUERS_OF_KEYS: issuers}
         for name, covered in _SAMPLES.items():
             definition = _Definition(variables, covered)

@@ -22,10 +22,9 @@ from ...module_utils._fs import file_locks
 from ...module_utils._remedies import offer
 from ...module_utils._stores.location import KeyLocation
 from .._log import known_heads
-from . import fact_names
+from . import key_lists
 from .ansible_internals import iterate_host_variables
 from .hsm_keys import SharedKey, read_item
-from .variable_scope import VariableScope
 
 #: In seconds. A task may have to wait for those of all other forks.
 _TIMEOUT = 3600.0
@@ -65,10 +64,10 @@ class DeclaredSharing:
             if host not in variables.get("groups", {}).get("all", ()):
                 return []
             _name, variables, _own = next(iterate_host_variables([host], variables))
-        if "keyops_keys" not in variables:
+        if not key_lists.is_defined(variables):
             return []
-        scope = VariableScope(self._templar, fact_names.mark(self._templar, variables))
         try:
+            scope = key_lists.open_scope(self._templar, variables)
             return scope.read_items("keyops_keys", ("key", "shared_hsm", "state"))
         except OptionError:  # the host's own tasks report it, and without a declaration its keys stay guarded
             return []

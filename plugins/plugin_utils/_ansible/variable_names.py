@@ -18,6 +18,9 @@ from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 PREFIX = "keyops_"
+#: A host's keys are in this variable, and in all whose names have the following prefix (key_lists.py).
+KEYS = "keyops_keys"
+KEY_LIST_PREFIX = f"{KEYS}__"
 #: Set to false, it makes each step on an SSH host a call of its own. Every action reads it.
 REUSE_PROCESS = "keyops_reuse_process"
 
@@ -34,6 +37,11 @@ _INPUTS = {"keyops_request", "keyops_log_head", "keyops_result"}
 _FACTS = {"keyops_age_recipients"}
 
 
+def list_key_lists(names: Iterable[str]) -> list[str]:
+    """Return the sorted names of a host's lists of keys, other than ``keyops_keys`` itself."""
+    return sorted(name for name in names if name.startswith(KEY_LIST_PREFIX))
+
+
 def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> list[str]:
     """Return the ``keyops_*`` variable names that the collection does not know, except registered task results.
 
@@ -41,6 +49,7 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
         given: The names that the user has set. A read-only variable among them counts as unknown.
     """
     names = {name for name in variables if name.startswith(PREFIX)} - _FACTS
+    names.difference_update(list_key_lists(names))
     unknown = names - _list_all() - _INPUTS - {REUSE_PROCESS}
     read_only = names.intersection(given) - list_settable() - _INPUTS
     return sorted(name for name in unknown | read_only if not _is_registered(variables[name]))
@@ -49,8 +58,8 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
 def has_all(required: Iterable[str], defined: Collection[str]) -> bool:
     """Return whether a host has the variables that a playbook requires. Disks count as keys."""
     missing = {name for name in required if name not in defined}
-    if "keyops_disks" in defined:
-        missing.discard("keyops_keys")
+    if "keyops_disks" in defined or list_key_lists(defined):
+        missing.discard(KEYS)
     return not missing
 
 
@@ -75,6 +84,9 @@ def describe_unknown(name: str, hosts: str = "") -> str:
 
 def find_nearest(name: str) -> str:
     """Return the known variable name that is most similar, or an empty string."""
+    list_name = name.removeprefix(f"{KEYS}_")
+    if list_name != name:
+        return KEY_LIST_PREFIX + list_name
     # Compare without the common prefix, which would make any two names similar.
     endings = [known.removeprefix(PREFIX) for known in sorted(list_settable())]
     matches = difflib.get_close_matches(name.removeprefix(PREFIX), endings, n=1, cutoff=0.75)

@@ -250,6 +250,22 @@ def is_outdated(
     return any(name.lower() not in certified for name in csr.content.alt_names)
 
 
+def has_other_names(
+    current: IssuedCertificate, csr: HostCsr, item: SignerRequestOptions, issuer_id: str | None
+) -> bool:
+    """Return whether a certificate's subject or alternative names are not those of this CSR with an item's options."""
+    if _find_parsing_problem(current):
+        return False
+    _subject, alternative_names = current.names
+    certified = {name.lower() for name in alternative_names}
+    without_emails = replace(csr, content=csr_profiles.omit_derived_emails(csr.content, item))
+    for other in [*_list_equivalent_csrs(csr, item, issuer_id), without_emails]:
+        requested = {name.lower() for name in other.content.alt_names}
+        if requested == certified and issued.has_requested_subject(current, other.content.subject):
+            return False
+    return True
+
+
 def _list_equivalent_csrs(csr: HostCsr, item: SignerRequestOptions, issuer_id: str | None) -> list[HostCsr]:
     """Return the CSR and, if its names are derived, the one that an earlier release created from the same options."""
     if item["subject_alt_name"]:

@@ -132,6 +132,8 @@ def _name_variable_in_errors() -> Iterator[None]:
     try:
         yield
     except OptionError as error:
+        if str(error).startswith("keyops_keys"):  # the error names one of the lists
+            raise
         raise OptionError(f"keyops_keys: {error}") from None
 
 
@@ -183,7 +185,7 @@ def check_option_names(item: Mapping[str, Any]) -> None:
     request = item.get("request", {})
     if not isinstance(request, Mapping):
         raise OptionError(f"{item.get('key')}: request: must be a dictionary of options")
-    _refuse_unknown_options(item, set(item), set(key_schema.OPTIONS), "")
+    _refuse_unknown_options(item, set(item) - {declarations.ROLE}, set(key_schema.OPTIONS), "")
     if _has_path_for_key(item):
         raise OptionError(f"{item['path']}: key is missing; {option_hints.PATH_HINT}")
     if "key" not in item and "key" not in request:
@@ -228,7 +230,7 @@ def _warn_of_misplaced_options(item: Declaration, default_issuer: object, warn: 
             warn(f"{prefix} request.{name} applies only to the CSR, and not to the key; move it out of request")
 
     for name in options:
-        if key_schema.OPTIONS[name].consumers != ["csr"]:
+        if name == declarations.ROLE or key_schema.OPTIONS[name].consumers != ["csr"]:
             continue
         if not item.has_request:
             warn(f"{prefix} {name} is ignored, because there is no request; move it into request, and set request.path")

@@ -15,7 +15,6 @@ from ...module_utils._rotation import rotation_files, switch_files
 from ...module_utils._rotation.rotation_files import RotationPaths, build_base_path
 from ...module_utils._stores import spellings
 from ...module_utils._stores.location import KeyLocation, build_successor_name
-from .._items import unknown_names
 from .._items.declarations import Declaration
 
 #: The options that a successor does not inherit.
@@ -174,7 +173,7 @@ def build_waiting_item(declared: Declaration, row: Mapping[str, Any], issuer: ob
     """Return the item of the key, successor or staged key whose CSR a waiting row of key_certificate describes."""
     item = declared.to_item()
     if "names" in row:
-        item = unknown_names.fill(item, row["names"])
+        item = declared.fill_names(row["names"]).to_item()
     waiting = dict(item)
     if row["key"] != item["key"]:
         waiting = {name: value for name, value in item.items() if name not in _NOT_INHERITED}

@@ -12,7 +12,7 @@ from typing import Any
 
 from ...module_utils._protocol.private_key_info import NearKeyItem, SearchOptions
 from ...module_utils._stores.location import KeyLocation
-from .._items import key_schema
+from .._items import declarations, key_schema
 
 
 def drop_other_options(options: Mapping[str, Any]) -> dict[str, Any]:
@@ -25,7 +25,7 @@ def drop_other_options(options: Mapping[str, Any]) -> dict[str, Any]:
         reduced["tokens"] = _drop_members(options["tokens"], {"probe", "rehearse"})
     search = options.get("search")
     if isinstance(search, Mapping) and "near_keys" in search:
-        unused = key_schema.OPTIONS.keys() - NearKeyItem.__annotations__.keys()
+        unused = {*key_schema.OPTIONS, declarations.ROLE} - NearKeyItem.__annotations__.keys()
         reduced["search"] = {**search, "near_keys": _drop_members(search["near_keys"], unused)}
     return reduced
 

@@ -27,6 +27,11 @@ from ...module_utils._stores.location import KeyLocation
 from . import key_schema, short_form, typed, unknown_names
 from .key_schema import DeclaredKey
 
+#: The member with which key_lists.py names the role whose list has an item. The role's own call passes it without.
+ROLE = "_role"
+#: The only member of an item that stands for lists which cannot be joined. It has the cause.
+LIST_MISTAKE = "_mistake"
+
 #: The options that decide which modules receive an item. Those modules normalize the others.
 _SELECTING_OPTIONS = {
     "usage": {"type": "str", "choices": _options.USAGES},
@@ -89,6 +94,12 @@ class Declaration:
     def location(self) -> KeyLocation:
         """The parsed key reference."""
         return KeyLocation.parse(self.key)
+
+    @property
+    def role(self) -> str | None:
+        """The role from whose list the inventory has taken the item. Only that role's own call creates the key."""
+        role = self.written.get(ROLE)
+        return str(role) if role else None
 
     @property
     def usage(self) -> str | None:
@@ -184,8 +195,9 @@ class Declaration:
         return Declaration(options, _Parsed(options, self.mistake))
 
     def fill_names(self, names: unknown_names.Names) -> Declaration:
-        """Return a new item with these names in place of the unknown ones. Parsing it validates them."""
-        return Declaration(unknown_names.fill(self.to_item(), names))
+        """Return a new item with these names in place of the unknown ones, or of a role's. Parsing validates them."""
+        fill = unknown_names.replace if self.role else unknown_names.fill
+        return Declaration(fill(self.to_item(), names))
 
     def to_item(self) -> dict[str, Any]:
         """Return the long form in the user's own spelling, as filters return it."""
@@ -211,10 +223,17 @@ def read_leniently(keys: object) -> list[Declaration]:
     return [Declaration(item) for item in items if isinstance(item, Mapping)]
 
 
+def may_have_request(item: Mapping[str, object]) -> bool:
+    """Return whether an unevaluated item asks for a CSR."""
+    return "purpose" in item or "request" in item
+
+
 def require_list(keys: object) -> None:
     """Raise OptionError unless the value is a list of dictionaries."""
     if not isinstance(keys, Sequence) or isinstance(keys, str) or not all(isinstance(item, Mapping) for item in keys):
         raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
+    if len(keys) == 1 and LIST_MISTAKE in keys[0]:
+        raise OptionError(str(keys[0][LIST_MISTAKE]))
 
 
 def _parse(written: Mapping[str, Any]) -> _Parsed:

@@ -105,6 +105,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
         certified_ids: In check mode, the IDs of the keys for which a real run would have installed a certificate.
         absent: The locations of the age identities that this run has removed or given up, or would have.
         other_files: The host's other declared key files, with their passphrases. Unknown signing keys are registered.
+        optional: By the location of a key that need not exist yet, the warning if it does not.
     """
 
     settings: protocol.ArchiveSettings = field(repr=False)
@@ -115,6 +116,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
     certified_ids: Collection[str] = ()
     absent: Collection[str] = ()
     other_files: Mapping[str, str | None] = field(default_factory=dict, repr=False)
+    optional: Mapping[str, str] = field(default_factory=dict)
 
 
 def require_usable(host: ManagedHost, settings: RecoveryGroupOptions) -> None:
@@ -166,7 +168,12 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
             request = protocol.FactsRequest(belongs=sorted(expected.in_task), reserved=reserved)
             if job.other_files:
                 request["other_files"] = list(job.other_files)
+            if job.optional:
+                request["optional"] = list(job.optional)
             reply = job.call(protocol.FACTS, request)  # 1
+        missing = {row["key"] for row in reply.results if not (row["key_id"] or row["lost"])}.intersection(job.optional)
+        if missing:
+            return _archive_without(job, missing)
         if job.new_keys:
             reply = replace(reply, results=_presume_new_keys(job.items, reply.results, job.new_keys))
         refuse_agent_keys(reply.results, groups, recipients)
@@ -301,6 +308,13 @@ def _find_being_destroyed(
     except VaultForbidden:
         # An archiver cannot read whether a hold has stopped the destruction, and a held key must stay recoverable.
         return frozenset()
+
+
+def _archive_without(job: Archiving, missing: Collection[str]) -> Archived:
+    """Archive the other keys than some optional ones that do not exist, and warn of these."""
+    items = [item for item in job.items if item["key"] not in missing]
+    outcome = archive(replace(job, items=items, optional={})) if items else Archived()
+    return replace(outcome, warnings=[*outcome.warnings, *(job.optional[key] for key in sorted(missing))])
 
 
 def _presume_new_keys(

@@ -49,6 +49,9 @@ from . import csr_drafts, pass_results
 from .pass_inspections import PassInspections
 from .pass_results import PassOutcome
 
+#: The values of ``action`` with which private_key reports a new key.
+NEW_KEY_ACTIONS = ("created", "replaced")
+
 _Requested = Outcome[csr.Row]
 _ALL_MODULES = tuple(KEYS_OPTION_BY_MODULE)
 
@@ -407,7 +410,7 @@ class ProvisioningPass:
 
 def list_new_keys(generated: Outcome[private_key.Row]) -> set[str]:
     """Return the locations at which an outcome of the generation has a new key."""
-    return {row["key"] for row in generated.rows if row["action"] in ("created", "replaced")}
+    return {row["key"] for row in generated.rows if row["action"] in NEW_KEY_ACTIONS}
 
 
 def find_unarchivable(items: ItemsByModule, settings: RecoveryGroupOptions) -> dict[str, str]:

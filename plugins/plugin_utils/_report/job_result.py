@@ -142,7 +142,7 @@ def read_hosts(playbook: str, hosts: Iterable[Host]) -> JobResult:
 def _list_host_failures(host: Host, outcomes: Sequence[KeyOutcome]) -> list[Failure]:
     """Return one failure for each failed key of a failed host, or else one for the host."""
     of_host = _read_host_failure(host, outcomes)
-    provision_errors = host.variables.get("__keyops_provisioned", {}).get("key_errors", {})
+    provision_errors = host.variables.get("keyops_provisioned", {}).get("key_errors", {})
     failures = {}
     for outcome in outcomes:
         key = outcome.subject.name

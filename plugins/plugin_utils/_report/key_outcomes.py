@@ -189,7 +189,7 @@ def _read_other_failures(variables: Variables, steps: Sequence[str]) -> Iterator
         if result and (result.get("failed") or result.get("error_class")):
             yield _describe_failure(Failure.read(result))
     if "provision" in steps:
-        yield from _read_late_provision_failures(variables.get("__keyops_provisioned", {}))
+        yield from _read_late_provision_failures(variables.get("keyops_provisioned", {}))
 
 
 def _read_late_provision_failures(result: ProvisionResult) -> Iterator[KeyOutcome]:
@@ -207,7 +207,7 @@ def _list_service_reports(variables: Variables, steps: Sequence[str]) -> Iterato
     """Yield the member ``services`` of each result of these steps."""
     for step in steps:
         if step == "provision":
-            yield variables.get("__keyops_provisioned", {}).get("services", {})
+            yield variables.get("keyops_provisioned", {}).get("services", {})
         if step == "rotate":
             yield variables.get("keyops_rotation", {}).get("services", {})
         if step in ("rotate", "recover"):
@@ -432,7 +432,7 @@ def _read_decrypt(result: DecryptionResult) -> Iterator[KeyOutcome]:
 
 _STEPS: dict[str, Callable[[Variables], Iterator[KeyOutcome]]] = {
     "prepare": lambda _variables: iter(()),  # it touches no key
-    "provision": lambda variables: _read_provision(variables.get("__keyops_provisioned", {})),
+    "provision": lambda variables: _read_provision(variables.get("keyops_provisioned", {})),
     "archive": _read_archive,
     "rotate": lambda variables: _read_rotate(variables.get("keyops_rotation", {})),
     "deliver": _read_deliver,

@@ -29,6 +29,7 @@ from ...module_utils._protocol import (
 from ...module_utils._protocol.common import ErrorRow
 from .._ansible.failures import FailureValues
 from .._provisioning.pass_results import ArchivedValues, GeneratedValues, ProvisionedValues
+from .._provisioning.provision_results import ProvisionedKey
 from .._rotation.rotation_results import RotatedValues
 
 
@@ -52,6 +53,7 @@ class TokenValues(TypedDict):
 
 
 class ProvisionResult(ProvisionedValues, ServeResult, total=False):
+    by_key: dict[str, ProvisionedKey]
     tokens: TokenValues | None
     #: By key reference, why its issuer has failed.
     uncertified: dict[str, str]
@@ -126,7 +128,7 @@ class StatusResult(FailureValues, total=False):
 Variables = TypedDict(
     "Variables",
     {
-        "__keyops_provisioned": ProvisionResult,
+        "keyops_provisioned": ProvisionResult,
         "keyops_rotation": RotationResult,
         "__keyops_served": ServeResult,
         "__keyops_people": PeopleResult,

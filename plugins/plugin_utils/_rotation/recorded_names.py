@@ -7,15 +7,11 @@
 from __future__ import annotations
 
 from ...module_utils._errors import OptionError
-from ...module_utils._formats import key_id_placeholder
 from ...module_utils._keys import pem
-from .._certificates import issued
+from .._certificates import issued, role_names
 from .._items.unknown_names import Names
 from .._ledger import holdings
 from .._vault.contract import Vault
-
-#: RFC 4514 has no name for this attribute, so a formatted subject has its OID.
-_EMAIL_ADDRESS = "1.2.840.113549.1.9.1="
 
 
 def read(vault: Vault | None, host: str, location: str, key_id: str | None, in_use: str | None) -> Names:
@@ -27,15 +23,17 @@ def read(vault: Vault | None, host: str, location: str, key_id: str | None, in_u
     Raises:
         OptionError: The vault has none.
     """
-    known = holdings.list_key_certificates(vault, host, key_id) if vault is not None and key_id else []
-    certificates = [issued.read(pem.write("CERTIFICATE", der).decode()) for der in known]
-    if not certificates:
+    certificate = find(vault, host, key_id, in_use)
+    if certificate is None:
         raise OptionError(
             f"{location}: its names come from facts, and the vault has no certificate of the key to take them from. "
             f"Run the playbook rotate with -e keyops_rotate_key_ids={key_id}, which gathers them"
         )
-    chosen = max(certificates, key=lambda certificate: (certificate.facts.der.hex() == in_use, certificate.validity))
-    subject, alt_names = chosen.names
-    if chosen.facts.is_authority:
-        subject = key_id_placeholder.restore(subject, chosen.facts.key_id)
-    return {"subject": subject.replace(_EMAIL_ADDRESS, "emailAddress=") or None, "subject_alt_name": list(alt_names)}
+    return role_names.read(certificate)
+
+
+def find(vault: Vault | None, host: str, key_id: str | None, in_use: str | None) -> issued.IssuedCertificate | None:
+    """Return the certificate from which ``read`` takes the names, or None."""
+    known = holdings.list_key_certificates(vault, host, key_id) if vault is not None and key_id else []
+    certificates = [issued.read(pem.write("CERTIFICATE", der).decode()) for der in known]
+    return max(certificates, key=lambda other: (other.facts.der.hex() == in_use, other.validity), default=None)

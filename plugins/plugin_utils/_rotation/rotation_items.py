@@ -129,12 +129,20 @@ class RotationItems:
         """Return the issuer of a key's successor, if it has one."""
         return issuers.get_issuer(self._considered[key], self._params["issuer"])
 
+    def get_declaration(self, key: str) -> Declaration:
+        """Return the item of a key that the task considers."""
+        return self._considered[key]
+
+    def get_renewal_issuer(self, key: str) -> dict[str, Any] | None:
+        """Return the issuer of a key's next certificate, which may be the user's tasks."""
+        return issuers.get_issuer(self._considered[key], self._renewal_issuer)
+
     def has_unknown_names(self, key: str) -> bool:
         """Return whether a key's names depend on facts that were not gathered."""
         return self._considered[key].has_unknown_names
 
     def fill_names(self, key: str, names: unknown_names.Names) -> None:
-        """Use these names for a key's CSRs, in place of those that depend on facts."""
+        """Use these names for a key's CSRs, in place of those that depend on facts or that a role's list has."""
         self._considered[key] = self._considered[key].fill_names(names)
 
     def can_renew(self, key: str) -> bool:

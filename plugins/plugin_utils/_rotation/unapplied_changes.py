@@ -12,8 +12,9 @@ from ...module_utils._errors import KeyopsError
 from ...module_utils._formats.names import escape_controls
 from ...module_utils._keys import pem
 from ...module_utils._usage import csr_profiles
-from .._certificates import current_certificates, issued
+from .._certificates import current_certificates, issued, role_names
 from .._certificates.issuer_kinds.issuer import SubjectKey
+from . import role_keys
 from .key_plans import NextStep
 from .planned_keys import PlannedKey
 from .rotation_items import RotationItems
@@ -42,7 +43,9 @@ def warn(state: RotationState, unremoved: Iterable[str]) -> None:
         if planned.row["has_other_protection"]:
             findings.append(f"{key}: its file lacks the mode, owner, group or passphrase of its item. {_REMEDY}")
         difference = _compare_request(state.items, planned) if planned.plan.state == "current" else None
-        if difference:
+        if difference and role_keys.has_other_names(state, planned):
+            state.warnings.append(role_names.explain_kept_names(state.host.name, state.items.get_declaration(key)))
+        elif difference:
             remedy = _REMEDY if state.items.get_issuer(key) else _REMEDY_WITHOUT_ISSUER
             findings.append(f"{key}: {difference}. {remedy}")
     state.warnings += [escape_controls(f"{state.host.name}: {finding}") for finding in findings]

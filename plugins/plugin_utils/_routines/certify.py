@@ -42,7 +42,10 @@ class Certify(Routine[Inputs]):
     def proceed(self) -> None:
         run = self.run
         declared = declared_keys.read(self.inputs["keys"])
-        items = declared_keys.select(declared, "key_certificate", self.inputs["issuer"], False, run.warn)
+        own = [item for item in declared if not item.role]
+        for role in dict.fromkeys(item.role for item in declared if item.role and item.has_request):
+            run.warn(f"{run.play.host}: the keys of the role {role} are skipped; its own call certifies them")
+        items = declared_keys.select(own, "key_certificate", self.inputs["issuer"], False, run.warn)
         if not items:
             return
         options = calls.CertifyOptions(keys=items, presume_requests=run.play.check_mode)

@@ -4,7 +4,8 @@
 
 """The role provision.
 
-1. Refuse a key that the policy requires to be archived, but that would not be. Create the missing tokens.
+1. Refuse a role's keys that the playbooks would treat differently, and a key that the policy requires to be archived,
+   but that would not be. Create the missing tokens.
 2. Generate, archive and certify the keys (_tasks/provisioned_keys.py), except those that were delivered and removed.
 3. Obtain the certificates that need errands, from the roots down. Move the staged keys that have one into service.
 4. In check mode, look for the CAs that the run would need, but not create.
@@ -25,7 +26,8 @@ from .._ansible.failures import Failure
 from .._declaration import declared_keys, required_archives
 from .._errands import calls, kinds, order
 from .._items import declarations
-from . import declared_csrs, services
+from .._provisioning import provision_results
+from . import declared_csrs, role_calls, services
 from .certification import Certification, WaitingCsr
 from .routine import Routine
 from .run import Run, Stopped, require_success
@@ -68,7 +70,8 @@ class Provision(Routine[Inputs]):
         self._services = services.Services(run, self._declared, settings)
 
     def proceed(self) -> None:
-        self._require_archives()  # 1
+        role_calls.check(self.run, self._declared)  # 1
+        self._require_archives()
         self._create_tokens()
         if self._options["keys"] == [] and self._options["disks"] == []:
             return
@@ -82,6 +85,7 @@ class Provision(Routine[Inputs]):
         found = [*self._failures, self._certification.build_failure(), *self._services.list_failures(), *self._lost]
         return {
             **self._values,
+            "by_key": provision_results.describe(self._values, self._declared),
             "tokens": self._tokens,
             "uncertified": self._uncertified,
             "failures": [failure.dump() for failure in self._failures],

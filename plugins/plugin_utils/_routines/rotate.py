@@ -27,7 +27,7 @@ from .._declaration import declared_keys
 from .._errands import calls, kinds, order
 from .._items import declarations
 from .._rotation.rotation_progress import Previous, Progress, Requests
-from . import crls, declared_csrs, services
+from . import crls, declared_csrs, role_calls, services
 from .certification import Certification, WaitingCsr
 from .routine import Routine
 from .run import Run, Stopped
@@ -80,6 +80,7 @@ class Rotate(Routine[Inputs]):
             self._crl_tickets = []
             self._switch_shared_keys()
             return
+        role_calls.check(self.run, self._declared)
         try:
             self._run_pass({})  # 1
         except HostUnreachable:
@@ -163,7 +164,11 @@ class Rotate(Routine[Inputs]):
         certification = Certification(self.run, issuer, self._describe_records)
         if not issuer and "certify_tasks" in self._options:  # those tasks then also renew certificates
             issuer = {"tasks": self._options["certify_tasks"]}
-        certification.obtain(declared_csrs.describe(self._declared, requests.waiting, issuer))
+        csrs = declared_csrs.describe(self._declared, requests.waiting, issuer)
+        unverified = self._progress.unverified if self._progress else {}
+        refusals = role_calls.verify_names(self.run, csrs, self._declared, issuer, unverified)
+        certification.failures.update(refusals)
+        certification.obtain([csr for csr in csrs if csr.key not in refusals])
         if requests.resumes and requests.uncertified:
             # rotated_keys evaluates the files that these tasks leave, so their answers are not needed.
             for to_certify in requests.uncertified:

@@ -13,7 +13,7 @@ from ...module_utils._errors import InventoryMistake
 from ...module_utils._protocol.common import TaskResult
 from .._ansible import variable_names
 from .._items import typed
-from .._validation import ca_checks, findings, host_checks
+from .._validation import ca_checks, findings, hidden_lists, host_checks
 from .._validation.inventory_mistakes import UNARCHIVED_ADVICE, Host, find_unarchived
 
 _NEVER_VALIDATED = (
@@ -25,6 +25,7 @@ _NEVER_VALIDATED = (
 def run(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, variables: Mapping[str, Any]) -> TaskResult:
     """Return the mistakes in all hosts' unevaluated variables, and what could not be checked without secrets."""
     checks = host_checks.HostChecks(templar, variables)
+    groups = hidden_lists.GroupLists()
     checked = []
     for name, written in hosts:
         host = checks.check(name, written)
@@ -34,6 +35,7 @@ def run(hosts: Iterable[tuple[str, Mapping[str, Any]]], templar: Any, variables:
         messages += map(variable_names.describe_unknown, variable_names.find_unknown(written, written))
         for key in find_unarchived(Host(name, values, values.get)):
             messages.append(f"Not archived: {key}. {UNARCHIVED_ADVICE}")
+        host.findings.warnings += groups.list_warnings(written)
     if not any(host.has_work for host in checked):
         raise InventoryMistake(
             "No host has keyops_keys, keyops_disks or keyops_people. Check their spelling, and the option -i."

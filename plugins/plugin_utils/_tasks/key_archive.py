@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from ...module_utils._protocol import key_archive as protocol
 from ...module_utils._protocol.common import TaskResult
@@ -18,10 +18,12 @@ from .._operations import isolation
 from .._operations.archiving import Archiving, archive
 
 
-def run(task: ControllerTask[protocol.Options], signing_files: Sequence[str] = ()) -> TaskResult:
+def run(
+    task: ControllerTask[protocol.Options], signing_files: Sequence[str] = (), optional: Mapping[str, str] | None = None
+) -> TaskResult:
     """Archive the task's keys. If a token fails, archive those in the other stores before the task fails.
 
-    ``signing_files`` has the paths of the host's declared signing keys.
+    ``signing_files`` has the paths of the host's declared signing keys. ``optional`` is as in ``Archiving``.
     """
     host = task.describe_host()
     all_items = task.params["keys"]
@@ -32,7 +34,10 @@ def run(task: ControllerTask[protocol.Options], signing_files: Sequence[str] = (
         placement = Placement(task.expected)
         if len(items) < len(all_items):
             placement = Placement(reserved_locations=[item["key"] for item in all_items])
-        return archive(Archiving(host, items, task.params, placement, Sealer(host.connection), other_files=others))
+        sealer = Sealer(host.connection)
+        return archive(
+            Archiving(host, items, task.params, placement, sealer, other_files=others, optional=optional or {})
+        )
 
     outcome = isolation.run_by_store(Archived, all_items, archive_some)
     if outcome.lost_keys:

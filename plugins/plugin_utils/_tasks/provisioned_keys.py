@@ -4,7 +4,8 @@
 
 """The controller side of provisioned_keys: generate, archive and certify a host's keys, and enrol its disks.
 
-1. Skip the keys of owners who have left, and check that keys can be archived.
+1. Skip the keys of owners who have left, and those that only their role's own call may change (role_items.py).
+   Check that keys can be archived.
 2. Run one pass for the keys (_provisioning/provisioning_pass.py), without the missing ones whose items have mistakes or
    whose certificates could not be obtained (first_pass.py).
 3. Record what the status needs, and warn of certificates that are due.
@@ -39,7 +40,7 @@ from .._ledger.entries import managed_keys, owner_notes
 from .._operations import archiving, disk_enrolment
 from .._operations.isolation import HOST_WIDE
 from .._owners import declared_owners, former_owners
-from .._provisioning import ca_order, first_pass, pass_results, split_addresses
+from .._provisioning import ca_order, first_pass, pass_results, role_items, split_addresses
 from .._provisioning.first_pass import Provisioned, Provisioning
 from .._provisioning.pass_observations import PassObservations
 from .._provisioning.pass_results import PassOutcome, ProvisionedValues
@@ -92,6 +93,7 @@ def _run_for_keys(
     ahead = due_dates.read_ahead(task.params["ahead"], times.now())
     owned = declared_owners.read(task.host, declared, task.params["key_owner"])
     task = _skip_departed(task, owned)  # 1
+    task = _without_keys(task, role_items.find_skipped(task, connection, declared))
     provisioned = first_pass.provision(_build_job(task, connection, cas))  # 2
     outcome = provisioned.outcome
     if not task.check_mode:

@@ -53,6 +53,7 @@ from .._rotation import (
     ca_passes,
     kept_predecessors,
     offline_cas,
+    role_keys,
     rotation_observations,
     rotation_peers,
     rotation_predictions,
@@ -79,7 +80,12 @@ from . import key_rotation_info, provisioned_keys
 _Task = ControllerTask[Options]
 
 
-def run(task: _Task, peers: Peers | None = None, declared: Sequence[Declaration] | None = None) -> TaskResult:
+def run(
+    task: _Task,
+    peers: Peers | None = None,
+    declared: Sequence[Declaration] | None = None,
+    read_trusted_roots: Callable[[], object] = list,
+) -> TaskResult:
     """Rotate the keys that are due as far as possible without further tasks, and return the task's result.
 
     ``declared`` has the items of the option ``keys``, if the caller has read them.
@@ -92,6 +98,7 @@ def run(task: _Task, peers: Peers | None = None, declared: Sequence[Declaration]
     if declared is None:
         declared = declarations.read(task.params["keys"])
     state = _start(task, peers, declared)
+    state.read_trusted_roots = read_trusted_roots
     stopped = Outcome[None].attempt(lambda: _advance(task, state, peers))
     if stopped.failure:  # its rows would be another module's
         changes = add_warnings(rotation_results.build_changes(state), stopped.warnings)
@@ -149,6 +156,7 @@ def _advance(task: _Task, state: RotationState, peers: Peers) -> None:
         offline_cas.skip_absent_keys(state, task.is_offline)
         absent_tokens.skip_current_keys(state)
         _record_findings(task, state)
+        role_keys.skip_uncertified(state)
     ca_passes.update_findings(state)
     state.accept_plans(state.planned)
     shared_switches.begin_task(state, peers, task.lockstep)
@@ -333,6 +341,8 @@ def _report_missing_keys(state: RotationState) -> None:
         if problem and advice:  # otherwise, accepting the plan reports it
             state.warnings += key.warnings
             state.progress.fail(key.key, type(problem)(f"{advice}{problem}"))
+        elif key.plan.state == "missing" and not problem and state.items.get_declaration(key.key).role:
+            role_keys.warn_of_missing(state, key.key)
         elif key.plan.state == "missing" and not problem:
             state.warnings.append(
                 f"{state.host.name}: {advice}{key.key} does not exist. Generate it with the playbook provision"

@@ -14,8 +14,10 @@ from typing import Any, TypeVar, cast
 from ...module_utils import _options
 from ...module_utils._algorithms import NONSIGNING
 from ...module_utils._certification import own_files
+from ...module_utils._errors import OptionError
 from ...module_utils._protocol.common import RecoveryGroupOptions
-from .._ansible import duty_logins, validation
+from .._ansible import duty_logins, key_lists, validation
+from .._ansible.variable_names import list_key_lists
 from .._ansible.variable_scope import VariableScope
 from .._declaration import required_archives
 from .._disks import declared_disks
@@ -39,7 +41,6 @@ _PUBLIC_VARIABLES = (
 )
 _FILE_LOOKUPS = ("file", "ansible.builtin.file", "keyops.lifecycle.agents")
 _OTHER_VARIABLES = (
-    "keyops_keys",
     "keyops_disks",
     "keyops_issuer",
     "keyops_vault",
@@ -98,6 +99,7 @@ class HostChecks:
         values = {variable: self._with_files.read(variables, variable) for variable in _PUBLIC_VARIABLES}
         values |= {variable: self._without_lookups.read(variables, variable) for variable in _OTHER_VARIABLES}
         host = CheckedHost(name, values)
+        values["keyops_keys"] = self._read_keys(variables, host.findings)
         incomplete = _report_gaps(host)
         known = {variable: None if variable in incomplete else value for variable, value in values.items()}
 
@@ -122,6 +124,29 @@ class HostChecks:
         host.findings.extend(self._run_once(self._check_vault, known["keyops_vault"]))
         host.findings.extend(self._run_once(_check_disks, known["keyops_disks"]))
         return host
+
+    def _read_keys(self, variables: Mapping[str, Any], findings: Findings) -> object:
+        """Return the items of all lists of a host, or None if it has no list. Report why they cannot be joined."""
+        if not list_key_lists(variables):
+            return self._without_lookups.read(variables, "keyops_keys")
+        try:
+            lists = key_lists.collect(self._templar, variables)
+
+            def read_list(name: str) -> object:
+                items = self._without_lookups.read(lists.variables, name)
+                return [items] if is_gap(items) else items
+
+            def read_option(value: object) -> object:
+                return None if has_gaps(value) else value
+
+            # The items are evaluated already, but a role's defaults for them are not.
+            items = key_lists.concatenate(lists, read_list, read_option)
+            return [self._without_lookups.evaluate(item, lists.variables) for item in items]
+        except key_lists.RoleUnreadable as error:
+            findings.unchecked.append(str(error))
+        except OptionError as error:
+            findings.mistakes.append(str(error))
+        return []
 
     def _run_once(self, check: Callable[..., _Result], *arguments: object) -> _Result:
         identity = (check, repr(arguments))

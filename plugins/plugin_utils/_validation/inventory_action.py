@@ -11,7 +11,7 @@ from functools import cache
 from typing import Any
 
 from ...module_utils._protocol.common import TaskResult
-from .._ansible import batch_sizes, fact_names, required_hosts, variable_names, wrapper_variables
+from .._ansible import batch_sizes, key_lists, required_hosts, variable_names, wrapper_variables
 from .._ansible.ansible_internals import (
     evaluate,
     iterate_host_variables,
@@ -20,6 +20,7 @@ from .._ansible.ansible_internals import (
     read_host_variables,
 )
 from .._ansible.lifecycle_action import LifecycleAction
+from .._ansible.variable_names import KEYS
 from . import inventory_mistakes
 from .inventory_mistakes import Host
 
@@ -100,11 +101,12 @@ class InventoryAction(LifecycleAction):
     def _read_host(self, name: str, variables: dict[str, Any], given: set[str]) -> Host:
         # The credentials for keyops_vault exist only after the role vault has run, and that role generates no keys.
         if self._variables.get("ansible_role_name") == "keyops.lifecycle.vault":
-            variables = {**variables, "keyops_keys": []}
+            variables = {**variables, **{name: [] for name in (KEYS, *variable_names.list_key_lists(variables))}}
 
         def evaluate_variable(variable: str) -> object:
-            marked = fact_names.mark(self._templar, variables) if variable == fact_names.VARIABLE else variables
-            return evaluate(self._templar, marked, variable)
+            if variable == KEYS:
+                return key_lists.evaluate_all(self._templar, variables)
+            return evaluate(self._templar, variables, variable)
 
         return Host(name, variables, evaluate_variable, given)
 

@@ -6,8 +6,8 @@
 
 - A name with this collection's prefix that the collection does not know, or that it sets itself.
 - An encryption key that would not be archived, although it does not set ``archive: false``.
-- A key owner's name that YAML has read as a number, and a value of ``-e`` that was cut at a space. These two are
-  only warnings.
+- A key owner's name that YAML has read as a number, a value of ``-e`` that was cut at a space, and a list of keys
+  that another hides. These three are only warnings.
 
 Only the variables that decide whether a key is archived or fits its card are evaluated, and no secret is shown.
 """
@@ -25,6 +25,7 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible import stray_secrets, variable_names
 from .._ansible.wrapper_variables import VarsFile
 from .._items import declarations, typed
+from . import hidden_lists
 
 UNARCHIVED_ADVICE = (
     "If such a key is lost, so is all data encrypted to it. Set keyops_vault and keyops_recovery_groups for the host, "
@@ -97,6 +98,7 @@ def check(hosts: Sequence[Host], strict: bool = False, only_if_strict: bool = Fa
 
     for message, host_names in unquoted.items():
         messages.append(f"{message} ({_join_first_names(host_names)})")
+    messages += _report_hidden_lists(hosts)
     if any(_STRAY_WORDS in host.variables for host in hosts):
         messages.append(_report_cut_value(hosts))
     messages += stray_secrets.list_warnings()
@@ -224,6 +226,16 @@ def _find_mistakes(hosts: Iterable[Host]) -> tuple[list[Mistake], list[Mistake],
         [Mistake("unarchived_key", key, "", on) for key, on in unarchived.items()],
         unquoted,
     )
+
+
+def _report_hidden_lists(hosts: Iterable[Host]) -> list[str]:
+    """Return a warning for each list of keys that another group's list hides, with the affected hosts."""
+    groups = hidden_lists.GroupLists()
+    affected: dict[str, list[str]] = {}
+    for host in hosts:
+        for warning in groups.list_warnings(host.variables):
+            affected.setdefault(warning, []).append(host.name)
+    return [f"{_join_first_names(names)}: {warning}" for warning, names in affected.items()]
 
 
 def _report_cut_value(hosts: Iterable[Host]) -> str:

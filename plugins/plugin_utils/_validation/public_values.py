@@ -27,8 +27,8 @@ from jinja2 import nodes
 from ...module_utils._errors import OptionError
 from ...module_utils._masking import format_option_name
 from .._ansible.variable_scope import VariableScope
+from .._ansible.written_values import SECRET_OPTION
 
-_SECRET_OPTION = re.compile(r"(\w+_)?(passphrase|password|pin)|token|role_id|secret_id|jwt|eab_hmac_key")
 _SECRET_PLACEHOLDER = "keyops-unevaluated-secret"  # noqa: S105
 _GAP = re.compile("\ue000(unknown|undefined|invalid) (.*?)\ue001", re.DOTALL)
 _LOOKUP_FUNCTIONS = ("lookup", "query", "q")
@@ -95,7 +95,11 @@ class PublicValues:
 
     def read(self, variables: Mapping[str, Any], name: str) -> Any:
         """Return one of a host's variables, or None if it is not set. Hosts share the result, so do not change it."""
-        value = self._evaluate(variables.get(name), variables, ())
+        return self.evaluate(variables.get(name), variables)
+
+    def evaluate(self, written: object, variables: Mapping[str, Any]) -> Any:
+        """Return an unevaluated value as ``read`` would."""
+        value = self._evaluate(written, variables, ())
         return None if value is _OMITTED else value
 
     def _evaluate(self, value: object, variables: Mapping[str, Any], pending: tuple[str, ...]) -> object:
@@ -103,7 +107,7 @@ class PublicValues:
         if isinstance(value, Mapping):
             members = {}
             for name, member in value.items():
-                is_withheld = _SECRET_OPTION.fullmatch(str(name)) and _may_fetch_secret(member, variables)
+                is_withheld = SECRET_OPTION.fullmatch(str(name)) and _may_fetch_secret(member, variables)
                 members[name] = _SECRET_PLACEHOLDER if is_withheld else self._evaluate(member, variables, pending)
             return {name: member for name, member in members.items() if member is not _OMITTED}
         if isinstance(value, (list, tuple)):

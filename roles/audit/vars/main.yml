@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
-# keyops_keys, also where its names use facts that the play lacks. Tasks read only this variable.
+# The keys of all lists, also where their names use facts that the play lacks. Tasks read only this variable.
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
 # The groups of the whole inventory, because the vault also has the keys of hosts that are not audited.
 __keyops_audit_groups: >-

@@ -3,6 +3,6 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 ---
 keyops_keys: []
-keyops_certify_keys: "{{ keyops_keys }}"
+keyops_certify_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
 keyops_issuer: {}
 keyops_strict: false

@@ -8,6 +8,7 @@ argument_specs:
     short_description: Generate keys, archive the nonsigning ones, then obtain certificates
     description:
       - A nonsigning key is generated and archived, and its receipt is stored, before a certificate is issued for it.
+      - The result C(keyops_provisioned.by_key) has each key's C(key_id) and C(certificate), and C(key_changed), C(certificate_changed) and C(changed).
     options:
       keyops_tokens:
         description:

@@ -9,4 +9,4 @@
 
 - name: Continue where errands or problems remain
   ansible.builtin.include_tasks: provision_rest.yml
-  when: __keyops_provisioned.waits is defined or __keyops_provisioned.fails_later is defined
+  when: keyops_provisioned.waits is defined or keyops_provisioned.fails_later is defined

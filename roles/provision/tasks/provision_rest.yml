@@ -10,5 +10,5 @@
 
 - name: Fail for the keys that have a problem
   keyops.lifecycle._fail:
-    failures: "{{ [__keyops_provisioned] }}"
-  when: __keyops_provisioned.fails_later is defined
+    failures: "{{ [keyops_provisioned] }}"
+  when: keyops_provisioned.fails_later is defined

@@ -23,4 +23,4 @@
       settling_time: "{{ keyops_settling_time | default(omit) }}"
     policy: "{{ keyops_policy | default(omit) }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
-  register: __keyops_provisioned
+  register: keyops_provisioned

@@ -21,7 +21,7 @@ def test_a_lost_key_comes_first_and_the_rest_is_counted() -> None:
 
 @pytest.mark.parametrize(
     ("step", "name"),
-    [("provision", "__keyops_provisioned"), ("rotate", "__keyops_served"), ("recover", "__keyops_served")],
+    [("provision", "keyops_provisioned"), ("rotate", "__keyops_served"), ("recover", "__keyops_served")],
 )
 def test_every_service_that_was_not_notified_is_named(step: str, name: str) -> None:
     variables = {name: {"services": {"not_notified": {"/a": {"web": "it is stopped"}}}}}
@@ -67,7 +67,7 @@ def test_a_failure_is_explained_once_and_only_on_request() -> None:
     failure = {"failed": True, "error_class": "OptionError", "msg": message}
     result = {**failure, "generated": {**failure, "msg": message[:20]}}
     result["requested"] = {"failed": True, "error_class": "OptionError"}
-    assert explain("provision", __keyops_provisioned=result) == [
+    assert explain("provision", keyops_provisioned=result) == [
         "h: FAILED",
         "  key 12ab... is gone (a; b);",
         "  restore it.",
@@ -75,7 +75,7 @@ def test_a_failure_is_explained_once_and_only_on_request() -> None:
         "    ansible-playbook -i hosts.yml keyops.lifecycle.request",
         "  Error class: OptionError",
     ]
-    assert run_summary(["h"], {"h": {"__keyops_provisioned": result}}, ["provision"]) == ["h: FAILED (OptionError)"]
+    assert run_summary(["h"], {"h": {"keyops_provisioned": result}}, ["provision"]) == ["h: FAILED (OptionError)"]
 
 
 def test_each_key_of_a_rotation_has_its_own_cause() -> None:
@@ -97,10 +97,10 @@ def test_each_key_of_a_rotation_has_its_own_cause() -> None:
         ("archive", {"__keyops_archived": {"unreachable": True, "msg": "why"}}),
         ("recover", {"__keyops_requested": {"failed": True, "msg": "why"}}),
         ("provision", {"__keyops_host_failure": "why"}),
-        ("provision", {"__keyops_provisioned": {"services": {"errors": {"/a": {"class": "E", "message": "why"}}}}}),
-        ("provision", {"__keyops_provisioned": {"uncertified": {"/a": "why"}}}),
-        ("provision", {"__keyops_provisioned": {"failures": [{"error_class": "E", "msg": "why"}]}}),
-        ("provision", {"__keyops_provisioned": {"lost": [{"error_class": "KeyLost", "msg": "why"}]}}),
+        ("provision", {"keyops_provisioned": {"services": {"errors": {"/a": {"class": "E", "message": "why"}}}}}),
+        ("provision", {"keyops_provisioned": {"uncertified": {"/a": "why"}}}),
+        ("provision", {"keyops_provisioned": {"failures": [{"error_class": "E", "msg": "why"}]}}),
+        ("provision", {"keyops_provisioned": {"lost": [{"error_class": "KeyLost", "msg": "why"}]}}),
         (
             "rotate",
             {"keyops_rotation": {"removed": [], "results": [], "outcomes": {}, "error_class": "E", "msg": "why"}},
@@ -131,7 +131,7 @@ def test_a_failed_key_without_a_row_is_named() -> None:
         "failed_keys": ["/gone", "pkcs11:object=www"],
         "generated": {"results": [{"key": "/gone", "state": "lost"}]},
     }
-    lines = run_summary(["h"], {"h": {"__keyops_provisioned": provisioned}}, ["provision"])
+    lines = run_summary(["h"], {"h": {"keyops_provisioned": provisioned}}, ["provision"])
     assert lines == ["h: FAILED (WrongPin)", "h /gone: LOST", "h pkcs11:object=www: FAILED"]
 
 
@@ -147,7 +147,7 @@ def test_a_new_certificate_in_the_record_does_not_count_as_archiving(earlier_cha
         "certified": {"results": [{"key": "/a", "changed": True, "problem": "missing"}]},
         "_only_new_certificates": [key for key in changes if changes[key]],
     }
-    assert run_summary(["h"], {"h": {"__keyops_provisioned": provisioned}}, ["provision"]) == [f"h /a: {text}"]
+    assert run_summary(["h"], {"h": {"keyops_provisioned": provisioned}}, ["provision"]) == [f"h /a: {text}"]
 
 
 def test_keys_that_a_rotation_has_recorded_again_are_named() -> None:

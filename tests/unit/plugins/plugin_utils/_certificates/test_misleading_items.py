@@ -28,7 +28,7 @@ def test_items_with_names_and_an_issuer_but_no_request_are_listed() -> None:
 
 
 def test_the_summary_names_them_with_the_remedy() -> None:
-    hostvars = {"web": {"__keyops_provisioned": {"without_request": ["/k/a.key"]}}}
+    hostvars = {"web": {"keyops_provisioned": {"without_request": ["/k/a.key"]}}}
     summary = " ".join(run_summary(["web"], hostvars, ["provision"]))
     assert "/k/a.key: NOT certified" in summary and "into request" in summary
 

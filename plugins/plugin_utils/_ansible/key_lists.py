@@ -1,0 +1,258 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Join a host's lists of keys: ``keyops_keys``, and every ``keyops_keys__NAME`` in the order of their names.
+
+No other file reads these variables. Its functions return a host's unevaluated variables, in which ``keyops_keys`` is
+the joined list, and names that lack facts are marked (fact_names.py). An item from a role's list names that role.
+
+- A caller that sets ``keyops_keys`` works on that list alone. Checks across hosts still see all lists.
+- A key in two lists is refused. So is a variable that two lists need with different values, and a list that a host has
+  reported as a fact.
+- A host without a ``keyops_keys__NAME`` costs one search of its variables' names.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from ...module_utils._errors import FileError, OptionError
+from ...module_utils._masking import has_pasted_secret
+from ...module_utils._stores.location import KeyLocation
+from .._items import declarations
+from . import ansible_internals, fact_names, role_lists, written_values
+from .role_lists import RoleList
+from .variable_names import KEYS, list_key_lists
+from .variable_scope import VariableScope
+
+_OWN_ROLES = Path(__file__).resolve().parents[3] / "roles"
+
+#: An unevaluated item. One that is not a dictionary is passed on, and refused by the task that uses it.
+Item = Any
+#: Return the items of the list with this name; the value of an item's option.
+ReadList = Callable[[str], object]
+ReadOption = Callable[[object], object]
+
+
+class RoleUnreadable(OptionError):
+    """A file of a role cannot be read, perhaps only because the run lacks its password."""
+
+
+@dataclass(frozen=True, repr=False)
+class Lists:
+    """A host's lists before they are joined.
+
+    Attributes:
+        variables: The host's variables, with each role's list in place of its line, and with all that the lists use.
+        roles: By the name of a line, its role.
+    """
+
+    variables: Mapping[str, Any]
+    roles: Mapping[str, RoleList]
+
+    @property
+    def names(self) -> list[str]:
+        """The variables that have the lists, in the order in which they are joined."""
+        return [KEYS, *list_key_lists(self.variables)]
+
+
+def has_keys(variables: Mapping[str, object]) -> bool:
+    """Return whether a host has a list that is not written as empty."""
+    return any(variables.get(name) for name in (KEYS, *list_key_lists(variables)))
+
+
+def is_defined(variables: Collection[str]) -> bool:
+    """Return whether a host has any list, even an empty one."""
+    return KEYS in variables or bool(list_key_lists(variables))
+
+
+def is_set_by_caller(variables: Mapping[str, Any]) -> bool:
+    """Return whether a task's ``keyops_keys`` comes from a play or a user's role, and not from the inventory or -e."""
+    if KEYS not in variables:
+        return False
+    value = variables[KEYS]
+    inventory = ansible_internals.read_inventory_variables(variables)
+    if KEYS in inventory:
+        return not written_values.are_alike(value, inventory[KEYS])
+    source = ansible_internals.find_source_file(value)
+    is_our_default = value == [] and (source is None or _OWN_ROLES in Path(source).resolve().parents)
+    return not is_our_default
+
+
+def select(templar: Any, variables: Mapping[str, Any]) -> Lists:
+    """Return the lists on which a task works, or raise OptionError."""
+    names = list_key_lists(variables)
+    if names and is_set_by_caller(variables):
+        return Lists({name: value for name, value in variables.items() if name not in names}, {})
+    return collect(templar, variables)
+
+
+def read_selected(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a task's variables with the keys on which it works; the same object if none had to change.
+
+    Raises:
+        OptionError: The lists cannot be joined.
+    """
+    return join(templar, select(templar, variables))
+
+
+def read_all(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a host's variables with all its keys, including those that a caller passes.
+
+    Raises:
+        OptionError: The lists cannot be joined.
+    """
+    if not (list_key_lists(variables) and is_set_by_caller(variables)):
+        return join(templar, collect(templar, variables))
+
+    inventory_list = ansible_internals.read_inventory_variables(variables).get(KEYS)
+    joined = join(templar, collect(templar, {**variables, KEYS: inventory_list}))
+    own_scope = VariableScope(templar, fact_names.mark(templar, variables))
+    # Each item keeps its position, by which the tasks of other hosts find its secrets.
+    items = index(VariableScope(templar, joined)) | index(own_scope)
+    return {**joined, KEYS: list(items.values())}
+
+
+def open_scope(templar: Any, variables: Mapping[str, Any]) -> VariableScope:
+    """Return the scope of ``read_all``, or raise OptionError."""
+    return VariableScope(templar, read_all(templar, variables))
+
+
+def evaluate_all(templar: Any, variables: Mapping[str, Any]) -> Any:
+    """Return all keys of a host, evaluated. Return None on an error, which that host's own tasks report."""
+    try:
+        return ansible_internals.evaluate(templar, read_all(templar, variables), KEYS)
+    except OptionError:
+        return None
+
+
+def index(scope: VariableScope) -> dict[str, Mapping[str, object]]:
+    """Return the unevaluated items of a scope's ``keyops_keys`` by the identity of their keys' locations."""
+    items = scope.read_list(KEYS)
+    indexed = {}
+    for item in items if isinstance(items, list) else ():
+        location = _locate(item, lambda value: scope.expand(value, KEYS))
+        if location:
+            indexed[location] = item
+    return indexed
+
+
+def collect(templar: Any, variables: Mapping[str, Any]) -> Lists:
+    """Read the roles that a host's lines name. No list is evaluated.
+
+    Raises:
+        OptionError: A line or its role is invalid, or two lists need one variable with different values.
+    """
+    roles = {}
+    for name in list_key_lists(variables):
+        with _name_list_in_errors(name):
+            if name in variables.get("ansible_facts", ()):
+                raise OptionError(
+                    "it is among the host's facts, and a host must not choose its own keys. Find out why, clear the "
+                    "facts, and set it in the inventory"
+                )
+            if isinstance(variables[name], Mapping):
+                roles[name] = role_lists.read(templar, variables[name], variables)
+    if not roles:
+        return Lists(variables, {})
+    written_lists = {name: role.written for name, role in roles.items()}
+    return Lists({**variables, **_gather_used_variables(variables, roles), **written_lists}, roles)
+
+
+def join(templar: Any, lists: Lists) -> Mapping[str, Any]:
+    """Return the variables of some lists with the joined one as ``keyops_keys``, or raise OptionError."""
+    marked = fact_names.mark(templar, lists.variables)
+    if lists.names == [KEYS]:
+        return marked
+    scope = VariableScope(templar, marked)
+    return {**marked, KEYS: concatenate(lists, scope.read_list, lambda value: scope.expand(value, KEYS))}
+
+
+def concatenate(lists: Lists, read_list: ReadList, read_option: ReadOption) -> list[Item]:
+    """Return the items of all lists, which the caller evaluates as far as it may.
+
+    Raises:
+        OptionError: A variable is not a list, or two lists have the same key.
+    """
+    # A play for an earlier release may build keyops_keys from variables with these names.
+    may_repeat_others = isinstance(lists.variables.get(KEYS), str)
+    joined = []
+    names_by_location: dict[str, str] = {}
+    for name in lists.names:
+        role = lists.roles.get(name)
+        for item in _require_list(name, read_list(name)):
+            location = _locate(item, read_option)
+            first_name = names_by_location.setdefault(location, name) if location else name
+            if first_name == name:
+                joined.append(_adapt_item(item, role) if role else item)
+            elif role or not (first_name == KEYS and may_repeat_others):
+                raise OptionError(
+                    f"{_describe_key(read_option(item['key']))} is in both {first_name} and {name}. Declare each key "
+                    "once, and give each application a path of its own"
+                )
+    return joined
+
+
+@contextmanager
+def _name_list_in_errors(name: str) -> Iterator[None]:
+    try:
+        yield
+    except FileError as error:
+        raise RoleUnreadable(f"{name}: {error}") from None
+    except OptionError as error:
+        raise OptionError(f"{name}: {error}") from None
+
+
+def _gather_used_variables(variables: Mapping[str, Any], roles: Mapping[str, RoleList]) -> dict[str, object]:
+    """Return the variables that the lists use, each with the one value that all of them need."""
+    used: dict[str, object] = {}
+    users: dict[str, str] = {}
+    for name in (KEYS, *list_key_lists(variables)):
+        role = roles.get(name)
+        seen = role.variables if role else variables
+        written = role.written if role else variables.get(name)
+        if not written:
+            continue
+        defaults = [seen.get(variable) for variable in role_lists.ITEM_DEFAULTS.values()]
+        for variable in sorted(written_values.list_reached([written, *defaults], seen)):
+            value = used.setdefault(variable, seen[variable])
+            first_user = users.setdefault(variable, name)
+            if not written_values.are_alike(value, seen[variable]):
+                raise OptionError(
+                    f"{first_user} and {name} need the variable {variable} with different values. Rename it in the "
+                    "role, with the role's name as its prefix"
+                )
+    return used
+
+
+def _require_list(name: str, items: object) -> Sequence[Item]:
+    if items is not None and not isinstance(items, list):
+        alternative = "" if name == KEYS else ", or {role: NAME}"
+        raise OptionError(f"{name}: it must be a list of keys{alternative}")
+    return items or []
+
+
+def _locate(item: Item, read_option: ReadOption) -> str | None:
+    """Return the identity of the location of an item's key, or None if it has none."""
+    key = read_option(item.get("key")) if isinstance(item, Mapping) else None
+    return KeyLocation.parse(str(key)).identity if key else None
+
+
+def _describe_key(key: object) -> str:
+    without_pin = str(key) if KeyLocation.parse(str(key)).file else str(key).partition("?")[0]
+    return "a key" if has_pasted_secret(without_pin) else without_pin
+
+
+def _adapt_item(item: Item, role: RoleList) -> Item:
+    """Return a role's item with the role's name and defaults."""
+    if not isinstance(item, Mapping):
+        return item
+    defaults = dict(role.item_defaults)
+    if not declarations.may_have_request(item):  # only such an item may name an issuer
+        defaults.pop("issuer", None)
+    return {**defaults, **item, declarations.ROLE: role.name}

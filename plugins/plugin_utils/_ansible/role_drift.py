@@ -1,0 +1,149 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Refuse a call whose keys the playbooks would treat differently, because they see only the inventory's line.
+
+Role parameters, a play's variables, ``set_fact``, ``include_vars``, and the ``group_vars`` next to a playbook do not
+reach the collection's playbooks. A role's own call sees both versions, and compares them before anything changes. It
+may pass a part of its list. Secrets are not compared.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from ...module_utils._errors import InventoryMistake, OptionError
+from .._items import declarations
+from . import ansible_internals, key_lists, role_files, role_lists, written_values
+from .variable_names import KEYS, list_key_lists
+from .variable_scope import VariableScope
+
+#: The role testing registers this, and sets these variables in place of an inventory.
+_TESTING_RESULT = "__keyops_testing_host"
+_SET_FOR_TESTS = (*role_lists.HOST_SETTINGS, "keyops_issuer")
+_REMEDY = (
+    "The playbooks see only the inventory and the role's defaults/ and vars/, so set it there, and not in the play, "
+    "in role parameters or with set_fact"
+)
+
+
+def check(templar: Any, variables: Mapping[str, Any], warn: Callable[[str], None]) -> None:
+    """Compare the keys that a caller passes with those that the inventory's lines yield.
+
+    Raises:
+        InventoryMistake: An item or a setting of the host differs.
+        OptionError: The inventory's lists cannot be joined.
+    """
+    if not (list_key_lists(variables) and key_lists.is_set_by_caller(variables)):
+        return
+    kept = _SET_FOR_TESTS if _TESTING_RESULT in variables else ()
+    nightly = ansible_internals.read_inventory_variables(variables, kept_facts=kept, reads_playbook_dir=False)
+    for name in sorted(set(list_key_lists(variables)).difference(nightly)):
+        warn(f"{name} is not in the inventory, so the playbooks do not see these keys. Move it there")
+    lists = key_lists.collect(templar, nightly)
+    if not lists.roles:
+        return
+
+    listed = _Version(templar, key_lists.join(templar, lists))
+    called = _Version(templar, key_lists.read_selected(templar, variables))
+    lines = _compare_items(called, listed, lists, role_files.list_callers(variables)[:1])
+    for line in sorted(lines):
+        _compare_settings(called, listed, line)
+        _warn_if_only_next_to_playbook(line, lists.roles[line], variables, warn)
+
+
+class _Version:
+    """A host's keys and settings as one kind of run sees them."""
+
+    def __init__(self, templar: Any, variables: Mapping[str, Any]) -> None:
+        self.variables = variables
+        self._scope = VariableScope(templar, variables)
+        self.items = key_lists.index(self._scope)
+
+    def read_key(self, location: str) -> str:
+        """Return the key of an item for a message."""
+        return str(self._scope.expand(self.items[location]["key"], KEYS)).partition("?")[0]
+
+    def read_item(self, location: str) -> dict[str, object]:
+        """Return an item's public options with their defaults, or raise OptionError."""
+        item = {name: value for name, value in self.items[location].items() if name != declarations.ROLE}
+        item.setdefault("key_owner", self.variables.get("keyops_key_owner", self.variables["inventory_hostname"]))
+        if declarations.may_have_request(item):
+            item.setdefault("issuer", self.variables.get("keyops_issuer"))
+        options = self._evaluate_public_options(item, "")
+        return {**options, "issuer": options.get("issuer") or None}
+
+    def read_setting(self, name: str) -> object:
+        """Return the public part of a variable, or raise OptionError."""
+        return self._evaluate_public(self.variables.get(name), name) or None
+
+    def _evaluate_public(self, value: object, name: str) -> object:
+        value = self._scope.expand(value, name) if isinstance(value, str) else value
+        if isinstance(value, Mapping):
+            return self._evaluate_public_options(value, f"{name}.")
+        if isinstance(value, list):
+            return [self._evaluate_public(member, name) for member in value]
+        return value
+
+    def _evaluate_public_options(self, options: Mapping[str, object], prefix: str) -> dict[str, object]:
+        public = [name for name in options if not written_values.SECRET_OPTION.fullmatch(str(name))]
+        return {name: self._evaluate_public(options[name], f"{prefix}{name}") for name in public}
+
+
+def _compare_items(called: _Version, listed: _Version, lists: key_lists.Lists, callers: list[str]) -> set[str]:
+    """Raise InventoryMistake for the first item that differs. Return the lines whose items the caller passes."""
+    lines_by_role = {role.name: line for line, role in lists.roles.items()}
+    own_line = next((line for line, role in lists.roles.items() if role.path in callers), None)
+    lines = set()
+    for location in called.items:
+        key = called.read_key(location)
+        line = lines_by_role.get(str(listed.items.get(location, {}).get(declarations.ROLE)))
+        if line:
+            _compare_item(called, listed, location, f"{key}: this call and the inventory's {line} differ")
+            lines.add(line)
+        elif own_line and location not in listed.items:
+            raise InventoryMistake(
+                f"{key}: the role passes this key, but the inventory's {own_line} does not yield it. {_REMEDY}"
+            )
+    return lines
+
+
+def _compare_item(called: _Version, listed: _Version, location: str, opening: str) -> None:
+    own = called.read_item(location)
+    try:
+        other = listed.read_item(location)
+    except OptionError as error:
+        raise InventoryMistake(f"{opening}, because the playbooks cannot evaluate {error}. {_REMEDY}") from None
+    different = sorted(name for name in own.keys() | other.keys() if own.get(name) != other.get(name))
+    if different:
+        raise InventoryMistake(f"{opening} in {' and '.join(different)}. {_REMEDY}")
+
+
+def _compare_settings(called: _Version, listed: _Version, line: str) -> None:
+    for name in role_lists.HOST_SETTINGS:
+        if not written_values.find_difference(name, called.variables, listed.variables):
+            continue  # an evaluation would run its lookups
+        opening = f"{name}: this call has another value than the inventory, with which the playbooks manage {line}"
+        own = called.read_setting(name)
+        try:
+            is_same = own == listed.read_setting(name)
+        except OptionError as error:
+            raise InventoryMistake(f"{opening}: they cannot evaluate {error}. Set it only in the inventory") from None
+        if not is_same:
+            raise InventoryMistake(f"{opening}. Set it only in the inventory")
+
+
+def _warn_if_only_next_to_playbook(
+    line: str, role: role_lists.RoleList, variables: Mapping[str, Any], warn: Callable[[str], None]
+) -> None:
+    try:
+        found = role_files.find(role.name, role_files.list_project_directories(variables))
+    except OptionError:
+        found = None
+    if found != role.path:
+        warn(
+            f"{line}: the collection's playbooks will not find {role.path}, which is next to your playbook. Add its "
+            "directory to roles_path in ansible.cfg, or give its path in that line"
+        )

@@ -1,0 +1,113 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A team's project directory with an inventory, its own roles and a ``site.yml``. Its hosts are this machine."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import yaml
+from cryptography import x509
+
+from plays.local_play import CHECKOUT
+
+
+@dataclass(frozen=True)
+class Result:
+    """A run of ansible-playbook. ``text`` has its output, with one space in place of each run of white space."""
+
+    status: int
+    text: str
+
+    def require_success(self) -> str:
+        """Return the output of a run that must have succeeded."""
+        assert self.status == 0, self.text[-4000:]
+        return self.text
+
+    def require_failure(self) -> str:
+        """Return the output of a run in which a host must have failed."""
+        assert self.status == 2, self.text[-4000:]
+        return self.text
+
+
+class Project:
+    """The files of a team. ``hosts`` and ``variables`` are written to the inventory before each run."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.keys = directory / "keys"
+        self.keys.mkdir(mode=0o700)
+        self.hosts: dict[str, dict] = {"web1": {}}
+        self.groups: dict[str, dict] = {}
+        self.variables: dict[str, object] = {
+            "ansible_connection": "local",
+            "ansible_python_interpreter": sys.executable,
+            "keyops_state_dir": f"{directory}/state-{{{{ inventory_hostname }}}}",
+            "keyops_audit_paths": [str(self.keys)],
+            "keyops_audit_crypttab": "",
+        }
+
+    def write(self, path: str, content: object) -> Path:
+        """Write a YAML file below the project's directory."""
+        file = self.directory / path
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(yaml.safe_dump(content, width=1000))
+        return file
+
+    def write_inventory(self) -> Path:
+        """Write the inventory, and return its path."""
+        content = {"all": {"hosts": self.hosts, "children": self.groups, "vars": self.variables}}
+        return self.write("inventory/hosts.yml", content)
+
+    def add_role(self, name: str, keys: list[dict], *later_tasks: dict, **defaults: object) -> None:
+        """Write a role that passes its list to the role provision, as the manual shows."""
+        self.write(f"roles/{name}/defaults/main.yml", {f"{name}_keyops_keys": keys, **defaults})
+        call = {
+            "ansible.builtin.include_role": {"name": "keyops.lifecycle.provision"},
+            "vars": {"keyops_keys": f"{{{{ {name}_keyops_keys }}}}"},
+        }
+        self.write(f"roles/{name}/tasks/main.yml", [call, *later_tasks])
+
+    def play(self, *roles: object, arguments: tuple[str, ...] = (), **keywords: object) -> Result:
+        """Run a play with these roles."""
+        self.write("site.yml", [{"hosts": "web1", "gather_facts": False, "roles": list(roles), **keywords}])
+        return self._run("site.yml", *arguments)
+
+    def run(self, playbook: str, *arguments: str) -> Result:
+        """Run one of the collection's playbooks."""
+        return self._run(f"keyops.lifecycle.{playbook}", *arguments)
+
+    def _run(self, *arguments: str) -> Result:
+        self.write_inventory()
+        environment = {**os.environ, "ANSIBLE_NOCOLOR": "1"}
+        state = f"XDG_STATE_HOME={self.directory}/controller"
+        command = [str(CHECKOUT / "tests/tools/with-env"), "env", state, "ansible-playbook", "-i", "inventory"]
+        process = subprocess.run(
+            [*command, *arguments],
+            cwd=self.directory,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            check=False,
+        )
+        return Result(process.returncode, re.sub(r"\s+", " ", process.stdout))
+
+
+def read_certificate(path: Path) -> x509.Certificate:
+    """Return the first certificate in a file."""
+    return x509.load_pem_x509_certificate(path.read_bytes())
+
+
+def list_names(path: Path) -> list[str]:
+    """Return the host names of the first certificate in a file."""
+    extension = read_certificate(path).extensions.get_extension_for_class(x509.SubjectAlternativeName)
+    return extension.value.get_values_for_type(x509.DNSName)

@@ -1,0 +1,329 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A host's lists of keys, and the guard of a role's own call, on Ansible's own inventory and variables."""
+
+import pytest
+from ansible.inventory.manager import InventoryManager
+from ansible.parsing.dataloader import DataLoader
+from ansible.template import Templar
+from ansible.vars.hostvars import HostVars
+from ansible.vars.manager import VariableManager
+from plays.project import Project
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake, OptionError
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import (
+    ansible_internals,
+    host_samples,
+    key_lists,
+    role_drift,
+    variable_names,
+)
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import _validate_inventory
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import hidden_lists
+
+TLS = {"key": "/etc/shop/tls.key", "purpose": "tls_server", "names": ["{{ shop_name }}"]}
+ORDERS = {"key": "/etc/shop/orders.key", "usage": "key_agreement"}
+WWW = {"key": "/etc/www.key", "usage": "signature"}
+
+
+class Run:
+    """A project's inventory, as the tasks of one run see it."""
+
+    def __init__(self, project, **extra_vars):
+        self._project = project
+        self._loader = DataLoader()
+        self._loader.set_basedir(str(project.directory / "playbooks"))
+        inventory = InventoryManager(self._loader, [str(project.write_inventory())])
+        self.manager = VariableManager(self._loader, inventory)
+        self.manager._extra_vars = extra_vars
+        self.manager.safe_basedir = True
+        self._hostvars = HostVars(inventory, self.manager, self._loader)
+        self.templar = Templar(self._loader)
+
+    def read_variables(self, host="web1", **of_play):
+        """Return a task's variables. Those of the play are loaded from a file, so that they may have templates."""
+        written = ansible_internals.load_variables(str(self._project.write("play.yml", of_play)), DataLoader())
+        return {**ansible_internals.read_host_variables(host, {"hostvars": self._hostvars}), **written}
+
+    def select(self, **of_play):
+        """Return the evaluated keys on which a task works."""
+        joined = key_lists.read_selected(self.templar, self.read_variables(**of_play))
+        return ansible_internals.evaluate(self.templar, joined, "keyops_keys")
+
+    def call_role(self, **of_play):
+        """Run the guard of the role shop's own call, and return its warnings."""
+        own = {"shop_name": "shop.example.com", "keyops_keys": [TLS], **of_play}
+        variables = self.read_variables(ansible_parent_role_paths=[f"{self._project.directory}/roles/shop"], **own)
+        warnings = []
+        role_drift.check(self.templar, variables, warnings.append)
+        return warnings
+
+    def validate(self):
+        variables = self.read_variables()
+        return _validate_inventory.run([("web1", variables)], self.templar, variables)
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    project = Project(tmp_path)
+    project.add_role("shop", [TLS, ORDERS], shop_name="shop.example.com")
+    project.hosts["web1"]["keyops_keys__shop"] = {"role": "shop"}
+    return project
+
+
+def list_paths(items):
+    return [item["key"] for item in items]
+
+
+def test_lists_are_joined_in_the_order_of_their_names(project):
+    project.hosts["web1"].update(keyops_keys=[WWW], keyops_keys__mail=[{"key": "/mail.key"}], keyops_keys__none=None)
+
+    items = Run(project).select()
+
+    assert list_paths(items) == [WWW["key"], "/mail.key", TLS["key"], ORDERS["key"]]
+    assert [item.get("_role") for item in items] == [None, None, "shop", "shop"]
+
+
+def test_a_host_without_further_lists_keeps_its_variables(project):
+    project.hosts["web1"] = {"keyops_keys": [WWW]}
+    run = Run(project)
+    variables = run.read_variables()
+
+    assert key_lists.read_selected(run.templar, variables) is variables
+
+
+@pytest.mark.parametrize("last", ["defaults", "inventory", "vars", "extra"])
+def test_a_roles_variables_have_ansibles_precedence(project, last):
+    sources = ["defaults", "inventory", "vars", "extra"]
+    given = sources[: sources.index(last) + 1]
+    project.add_role("shop", [TLS], shop_name="defaults")
+    if "inventory" in given:
+        project.variables["shop_name"] = "inventory"
+    if "vars" in given:
+        project.write("roles/shop/vars/main/names.yml", {"shop_name": "vars"})
+    extra_vars = {"shop_name": "extra"} if "extra" in given else {}
+
+    assert Run(project, **extra_vars).select()[0]["names"] == [last]
+
+
+@pytest.mark.parametrize("name", ["old-app", "acme.old-app", "roles/old-app", "{{ 'old-app' }}"])
+@pytest.mark.parametrize("file", [{"keyops_keys": [WWW]}, {"old_app_keyops_keys": [WWW], "keyops_keys": []}])
+def test_a_role_is_found_by_name_or_path_with_either_name_of_its_list(project, name, file):
+    for directory in ("old-app", "acme.old-app"):
+        project.write(f"roles/{directory}/vars/main.yml", file)
+    project.hosts["web1"] = {"keyops_keys__old": {"role": name}}
+
+    assert list_paths(Run(project).select()) == [WWW["key"]]
+
+
+def test_no_role_is_taken_from_a_directory_that_any_user_can_write(project):
+    project.directory.chmod(0o777)
+
+    with pytest.raises(OptionError, match="the role shop is in no collection"):
+        Run(project).select()
+
+
+def test_a_roles_issuer_and_owner_apply_only_to_its_own_items(project):
+    project.write("roles/shop/vars/main.yml", {"keyops_issuer": "self_signed", "keyops_key_owner": "{{ shop_name }}"})
+    project.hosts["web1"]["keyops_keys"] = [WWW]
+
+    www, tls, orders = Run(project).select()
+
+    assert www == WWW
+    assert (tls["issuer"], tls["key_owner"]) == ("self_signed", "shop.example.com")
+    assert "issuer" not in orders
+
+
+def test_a_secret_that_a_run_does_not_use_is_not_evaluated(project):
+    project.add_role("shop", [{**ORDERS, "passphrase": "{{ shop_secret }}"}], shop_secret="{{ undef() }}")
+    run = Run(project)
+
+    scope = key_lists.open_scope(run.templar, run.read_variables())
+
+    assert scope.read_items("keyops_keys", ["key"]) == [{"key": ORDERS["key"]}]
+    assert run.validate()["mistakes"] == []
+
+
+@pytest.mark.parametrize(
+    ("variables", "message"),
+    [
+        ({"keyops_keys": [ORDERS]}, "orders.key is in both keyops_keys and keyops_keys__shop"),
+        ({"keyops_keys__a": [{"key": "/etc//shop/orders.key"}]}, "in both keyops_keys__a and keyops_keys__shop"),
+        ({"keyops_keys__a": "text"}, "keyops_keys__a: it must be a list of keys, or {role: NAME}"),
+        ({"keyops_keys__a": {"role": "shop", "vars": {}}}, "keyops_keys__a: it must be a list of keys, or {role: N"),
+        ({"keyops_keys__a": {"role": "shpo"}}, "keyops_keys__a: the role shpo is in no collection"),
+        ({"keyops_keys__a": {"role": "empty"}}, "has no list of keys. Define empty_keyops_keys"),
+        ({"keyops_keys__a": {"role": "wiki"}}, "keyops_keys__a and keyops_keys__shop need the variable shop_name"),
+    ],
+)
+def test_an_invalid_list_is_refused_and_validate_reports_it(project, variables, message):
+    project.write("roles/empty/tasks/main.yml", [])
+    project.add_role("wiki", [{**TLS, "key": "/etc/wiki.key"}], shop_name="wiki.example.com")
+    project.hosts["web1"].update(variables)
+    run = Run(project)
+
+    with pytest.raises(OptionError, match=message):
+        run.select()
+    assert message in run.validate()["mistakes"][0]
+
+
+def test_validate_checks_a_roles_items(project):
+    project.add_role("shop", [{**WWW, "mdoe": "0600"}])
+
+    assert "unsupported option mdoe" in Run(project).validate()["mistakes"][0]
+
+
+def test_a_list_from_a_fact_is_refused(project):
+    run = Run(project)
+    run.manager.set_host_facts("web1", {"keyops_keys__own": [WWW]})
+
+    with pytest.raises(OptionError, match="keyops_keys__own: it is among the host's facts"):
+        run.select()
+
+
+def test_a_released_list_that_is_built_from_such_names_has_each_key_once(project):
+    project.hosts["web1"] = {"keyops_keys": "{{ keyops_keys__www + [] }}", "keyops_keys__www": [WWW]}
+
+    assert Run(project).select() == [WWW]
+
+
+@pytest.mark.parametrize(
+    "variable", ["keyops_vault", "keyops_recovery_groups", "keyops_state_dir", "keyops_policy", "vault_path"]
+)
+def test_a_role_must_not_set_what_applies_to_the_whole_host(project, variable):
+    project.variables.update(keyops_vault={"path": "{{ vault_path }}"}, vault_path="/srv/vault.db")
+    project.write("roles/shop/vars/main.yml", {variable: "other"})
+
+    with pytest.raises(OptionError, match=f"the role shop sets {variable}"):
+        Run(project).select()
+
+
+def test_a_role_may_repeat_a_setting_or_have_a_default_that_the_inventory_overrides(project):
+    project.variables.update(keyops_vault={"path": "/srv/vault.db"})
+    project.add_role("shop", [ORDERS], keyops_state_dir="/other")
+    project.write("roles/shop/vars/main.yml", {"keyops_vault": {"path": "/srv/vault.db"}})
+
+    assert list_paths(Run(project).select()) == [ORDERS["key"]]
+
+
+@pytest.mark.parametrize("passed", [[], [{"key": "/other.key"}, ORDERS]], ids=["empty", "two"])
+@pytest.mark.parametrize("inventory_list", [{}, {"keyops_keys": [WWW]}], ids=["lines", "both"])
+def test_a_caller_gets_only_its_list_but_checks_across_hosts_see_all(project, passed, inventory_list):
+    project.hosts["web1"].update(inventory_list)
+    run = Run(project)
+    listed = list_paths(run.select())
+
+    assert run.select(keyops_keys=passed) == passed
+    everything = key_lists.evaluate_all(run.templar, run.read_variables(keyops_keys=passed))
+    assert list_paths(everything) == listed + list_paths(passed[:1])
+
+
+def test_another_host_is_not_given_the_callers_list(project):
+    project.hosts["web2"] = {}
+    run = Run(project)
+
+    [(_name, variables, _own)] = ansible_internals.iterate_host_variables(
+        ["web2"], run.read_variables(keyops_keys=[WWW])
+    )
+
+    assert "keyops_keys" not in variables
+
+
+def test_a_line_is_a_known_variable_that_gives_a_host_keys_and_issuers():
+    line = {"keyops_keys__shop": {"role": "shop"}}
+
+    assert variable_names.find_unknown(line, line) == []
+    assert variable_names.find_nearest("keyops_keys_shop") == "keyops_keys__shop"
+    assert variable_names.has_all(["keyops_keys"], line)
+    samples = host_samples.select([("web1", line), ("web2", line), ("db1", {})])
+    assert (samples["without_keys"], samples["issuers"]) == (["db1"], ["web1", "web2", "db1"])
+
+
+def test_the_own_call_may_pass_a_part_of_its_list_with_other_secrets(project):
+    assert Run(project).call_role(keyops_keys=[{**TLS, "passphrase": "{{ undef() }}"}]) == []
+
+
+@pytest.mark.parametrize(
+    ("of_play", "message"),
+    [
+        (
+            {"shop_name": "other.example.com"},
+            "tls.key: this call and the inventory's keyops_keys__shop differ in names",
+        ),
+        ({"keyops_issuer": "self_signed"}, "differ in issuer"),
+        ({"keyops_key_owner": "sales"}, "differ in key_owner"),
+        ({"keyops_keys": [WWW]}, "www.key: the role passes this key, but the inventory's keyops_keys__shop does not"),
+        ({"keyops_vault": {"path": "/other.db"}}, "keyops_vault: this call has another value"),
+        ({"keyops_recovery_groups": [{"name": "other"}]}, "keyops_recovery_groups: this call has another value"),
+        ({"keyops_state_dir": "/other"}, "keyops_state_dir: this call has another value"),
+        ({"keyops_policy": "default"}, "keyops_policy: this call has another value"),
+    ],
+)
+def test_the_own_call_is_refused_if_the_playbooks_would_see_something_else(project, of_play, message):
+    with pytest.raises(InventoryMistake, match=message):
+        Run(project).call_role(**of_play)
+
+
+@pytest.mark.parametrize("source", ["set_fact", "include_vars", "playbook directory"])
+def test_the_own_call_notices_host_variables_that_the_playbooks_lack(project, source):
+    if source == "playbook directory":
+        project.write("playbooks/host_vars/web1.yml", {"shop_name": "other.example.com"})
+    run = Run(project)
+    if source == "set_fact":
+        run.manager.set_nonpersistent_facts("web1", {"shop_name": "other.example.com"})
+    elif source == "include_vars":
+        run.manager.set_host_variable("web1", "shop_name", "other.example.com")
+
+    assert run.read_variables()["shop_name"] == "other.example.com"
+    with pytest.raises(InventoryMistake, match="differ in names"):
+        run.call_role(shop_name="other.example.com")
+
+
+def test_the_own_call_names_a_variable_that_only_its_play_defines(project):
+    project.add_role("shop", [TLS])
+
+    with pytest.raises(InventoryMistake, match=r"the playbooks cannot evaluate names.*shop_name"):
+        Run(project).call_role()
+
+
+def test_the_role_testing_stands_for_the_inventory(project):
+    project.write("roles/shop/vars/main.yml", {"keyops_issuer": {"acme": {}}})
+    run = Run(project)
+    facts = {"keyops_vault": {"path": "/test.db"}, "keyops_issuer": "self_signed", "__keyops_testing_host": {}}
+    run.manager.set_nonpersistent_facts("web1", facts)
+
+    assert run.call_role() == []
+
+
+def test_the_own_call_warns_of_a_line_that_only_its_play_has(project):
+    project.hosts["web1"] = {}
+
+    [warning] = Run(project).call_role(keyops_keys__shop={"role": "shop"})
+
+    assert warning.startswith("keyops_keys__shop is not in the inventory")
+
+
+def define(items, **group):
+    return {"hosts": {"web1": {}}, "vars": {"keyops_keys": items, **group.pop("vars", {})}, **group}
+
+
+@pytest.mark.parametrize(
+    ("groups", "is_hidden"),
+    [
+        ({"mail": define([ORDERS]), "web": define([WWW])}, True),
+        ({"mail": define([ORDERS], children={"web": define([WWW])})}, False),
+        ({"mail": define([ORDERS]), "web": define([WWW], vars={"ansible_group_priority": 2})}, False),
+        ({"mail": define([]), "web": define([WWW])}, False),
+        ({"mail": define([WWW]), "web": define([dict(WWW)])}, False),
+    ],
+    ids=["unrelated", "child", "priority", "empty", "same"],
+)
+def test_only_an_unrelated_group_hides_a_list_by_accident(project, groups, is_hidden):
+    project.groups = groups
+
+    warnings = hidden_lists.GroupLists().list_warnings(Run(project).read_variables())
+
+    assert ["of the group web hides that of the group mail" in text for text in warnings] == [True] * is_hidden
