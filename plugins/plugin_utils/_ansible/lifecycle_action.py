@@ -299,6 +299,7 @@ class LifecycleAction(ModuleRunner):
         The vaults are registered with ``open_vaults``, which closes them.
         """
         params = self._validate_options()
+        self._option_warnings = [*self._option_warnings, *self._warn_of_ignored_variables()]
         vault_options = {name: params.pop(name, None) for name in _options.list_vault_options(self.argument_spec)}
         signing_key = _load_log_signing_key(vault_options)
         host = self._get_target_host()
@@ -455,7 +456,6 @@ class LifecycleAction(ModuleRunner):
         if params.get("_reads_policy") and advisory_policy.VARIABLE in self._variables:
             params["policy"], warnings = advisory_policy.read(self._templar, self._variables)
             self._option_warnings = [*self._option_warnings, *warnings]
-        self._option_warnings = [*self._option_warnings, *self._warn_of_ignored_variables()]
         for name in self.path_options:
             if params[name]:
                 params[name] = controller_paths.resolve(params[name])

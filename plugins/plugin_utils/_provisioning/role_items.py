@@ -10,12 +10,12 @@ call changes the certificate's names (role_names.py). A lost key is not skipped,
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from ...module_utils._errors import KeyopsError
 from ...module_utils._protocol import csr, key_certificate
 from ...module_utils._protocol.provisioned_keys import Options
-from .._ansible.controller_task import ControllerTask
+from .._ansible.managed_host import ManagedHost
 from .._archive import lost_keys
 from .._certificates import issued, role_names
 from .._items.declarations import Declaration
@@ -23,10 +23,13 @@ from .provisioning_connection import ProvisioningConnection
 
 
 def find_skipped(
-    task: ControllerTask[Options], connection: ProvisioningConnection, declared: Sequence[Declaration]
+    host: ManagedHost,
+    connection: ProvisioningConnection,
+    params: Options,
+    declared: Sequence[Declaration],
+    expected: Mapping[str, str] | None,
 ) -> list[str]:
     """Return the keys of the items to skip. A host with items of roles is called once for this."""
-    params = task.params
     generated = {item["key"]: item for item in params["generate"] if item["state"] == "present"}
     items = [item for item in declared if item.role and item.key in generated]
     if not items:
@@ -41,8 +44,9 @@ def find_skipped(
     existing = connection.find_existing([path for path in paths.values() if path])
     reply = inspection.detach() if inspection else None
     rows = dict(zip(orders, reply.results)) if reply else {}
-    expected = {} if task.vault is None else task.expected
-    archived = lost_keys.find_expected_keys(task.vault, task.host, list(paths), expected).in_task
+    if host.vault is None:
+        expected = {}
+    archived = lost_keys.find_expected_keys(host.vault, host.name, list(paths), expected).in_task
 
     skipped = []
     for item in items:
@@ -52,13 +56,13 @@ def find_skipped(
         row = rows.get(item.key)
         if row and (row["certificate"] or row["error"]):
             has_other_names = _has_other_names(row, csrs[item.key], orders[item.key]["issuer_id"])
-            warning = role_names.explain_kept_names(task.host, item) if has_other_names else None
+            warning = role_names.explain_kept_names(host.name, item) if has_other_names else None
         elif is_missing and (row or item.key not in archived):
-            warning = role_names.explain_missing(task.host, item, "key")
+            warning = role_names.explain_missing(host.name, item, "key")
         else:
-            warning = role_names.explain_missing(task.host, item, "certificate") if row else None
+            warning = role_names.explain_missing(host.name, item, "certificate") if row else None
         if warning:
-            task.warn(warning)
+            host.warn(warning)
             skipped.append(item.key)
     return skipped
 

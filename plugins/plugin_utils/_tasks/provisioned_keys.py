@@ -93,7 +93,8 @@ def _run_for_keys(
     ahead = due_dates.read_ahead(task.params["ahead"], times.now())
     owned = declared_owners.read(task.host, declared, task.params["key_owner"])
     task = _skip_departed(task, owned)  # 1
-    task = _without_keys(task, role_items.find_skipped(task, connection, declared))
+    host = task.describe_host(connection)
+    task = _without_keys(task, role_items.find_skipped(host, connection, task.params, declared, task.expected))
     provisioned = first_pass.provision(_build_job(task, connection, cas))  # 2
     outcome = provisioned.outcome
     if not task.check_mode:
