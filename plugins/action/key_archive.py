@@ -31,6 +31,25 @@ class ActionModule(LifecycleAction):
     vault_required = True
     may_make_vault = True
 
+    @property
+    def _only_warns(self) -> bool:
+        """Whether the role has no key to archive. The task then only checks the undeclared keys, and never fails."""
+        return bool(self._user_options.get("_registers_declared")) and not self._user_options.get("keys")
+
+    def _may_create_vault(self) -> bool:
+        return not self._only_warns
+
+    def _run_and_catch_errors(self) -> TaskResult:
+        if not self._only_warns:
+            return super()._run_and_catch_errors()
+        self.only_reads_vault = True
+        self.accepts_missing_vault = True
+        result = super()._run_and_catch_errors()
+        if not result.get("failed"):
+            return result
+        warning = f"{self._get_target_host()}: the keys that are not in keyops_keys were not checked: {result['msg']}"
+        return {"changed": False, "results": [], "warnings": [warning]}
+
     def _run_entry_file(self, task: ControllerTask[Any]) -> TaskResult:
         if not task.params["_registers_declared"]:
             return run(task)
@@ -43,4 +62,4 @@ class ActionModule(LifecycleAction):
         scope = VariableScope(self._templar, self._variables)
         declared = declarations.read(scope.read_items("__keyops_keys", (*_SELECTING_OPTIONS, declarations.ROLE)))
         optional = {item.key: role_names.explain_missing(task.host, item, "key") for item in declared if item.role}
-        return run(task, key_locations.list_signing_files(declared), optional)
+        return run(task, key_locations.list_signing_files(declared), optional, [item.key for item in declared])

@@ -35,8 +35,11 @@ class ActionModule(LifecycleAction):
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         if task.params["departed_owner"] is None:
-            return run(replace(task, params=self._add_registered_searches(task)))
-        return run(task, self._read_owned_items(task))
+            return run(replace(task, params=self._add_registered_searches(task)), has_roots=self._has_roots)
+        return run(task, self._read_owned_items(task), self._has_roots)
+
+    def _has_roots(self, host: str) -> bool:
+        return "keyops_trusted_roots" in read_host_variables(host, self._variables)
 
     def _add_registered_searches(self, task: ControllerTask[Options]) -> Options:
         """Return the options with ``found`` and ``fleet`` completed from the hosts' variables, for ``found_as``."""

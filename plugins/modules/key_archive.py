@@ -28,7 +28,9 @@ options:
     type: bool
     version_added: 1.4.0
   _registers_declared:
-    description: Internal. Also compare the signing keys in C(keyops_keys) with the signing register.
+    description:
+      - Internal. Also compare the signing keys in C(keyops_keys) with the signing register, and check the keys that
+        the vault places on the host and that variable lacks.
     type: bool
     version_added: 1.4.0
 extends_documentation_fragment:

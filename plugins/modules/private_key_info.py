@@ -947,6 +947,11 @@ _taken:
   type: list
   elements: str
   version_added: 1.4.0
+_noted:
+  description: Internal. Whether the file of each key exists that the vault places on this host and O(keys) lacks.
+  returned: with O(search), O(volumes) and O(vault), if there are such keys
+  type: dict
+  version_added: 1.6.0
 spool_id:
   description: Identifies the file with the rows.
   returned: with O(spool)

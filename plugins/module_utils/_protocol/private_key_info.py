@@ -322,6 +322,8 @@ class ReturnValues(TypedDict, total=False):
     kept_files: list[KeptFileRow]
     #: Those of the requested ``waiting`` paths that are gone.
     _taken: list[str]
+    #: For each of the requested ``noted`` paths that could be checked, whether it exists.
+    _noted: dict[str, bool]
     installed_certificates: list[InstalledCertificateRow]
     proposals: list[ProposalRow]
     volumes: Volumes
@@ -329,9 +331,12 @@ class ReturnValues(TypedDict, total=False):
 
 
 class InspectRequest(TypedDict):
-    """The paths of people's files and pages that the last run of the playbook people has found on this host."""
+    """The files that the vault places on this host."""
 
+    #: People's files and pages that the last run of the playbook people has found.
     waiting: list[str]
+    #: The files of keys that the task does not name.
+    noted: list[str]
 
 
 INSPECT: Step[InspectRequest | None, None, Row] = Step(None)

@@ -9,6 +9,7 @@
   challenges. Only ciphertext and public facts leave the host.
 - ``prove``: Prove possession of refused signing keys, for the signing register (refused_signing_keys.py).
 - ``receipt``: Store the receipts, after the vault has stored the records.
+- ``check_presence``: Report whether the files of undeclared keys still exist.
 """
 
 from __future__ import annotations
@@ -24,10 +25,12 @@ from .._archiving.keys_to_archive import is_only_a_copy
 from .._archiving.store import open_stores
 from .._errors import KeyopsError, OptionError, SigningAttributeRefused
 from .._formats import canonical
+from .._fs import presence
 from .._host_task import AnyFlowResult, FlowResult, HostTask
 from .._keys import certificate_parts
 from .._protocol import key_archive as protocol
 from .._protocol.common import ErrorRow
+from .._protocol.presence import CHECK_PRESENCE
 from .._remedies import offer
 from .._stores.location import KeyLocation
 from .._stores.openers.sealing import open_store
@@ -51,6 +54,9 @@ def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
 
         with open_stores(task, open_store) as stores:
             return refused_signing_keys.run(task, stores)
+    if task.step == CHECK_PRESENCE.name:
+        paths = task.read_relay(CHECK_PRESENCE)
+        return FlowResult(False, [], relay=presence.check(paths))
     return new_receipts.store_receipts(task)
 
 

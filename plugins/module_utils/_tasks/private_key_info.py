@@ -24,6 +24,7 @@ from dataclasses import replace
 
 from .. import _receipts
 from .._errors import WrongPin
+from .._fs import presence
 from .._host_task import FlowResult, HostTask
 from .._inspection import host_search, key_listing, key_rows
 from .._inspection.store import Inspection
@@ -60,8 +61,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
         receipts, receipt_problems = _receipts.read_all(state_dir)
         extra.update(_describe_records(searched, host, receipts, state_dir, problems))  # 4
         request = task.read_relay(protocol.INSPECT)
-        if request:
+        if request and request["waiting"]:
             _add_deliveries(extra, searched, request["waiting"])
+        if request and request["noted"]:
+            extra["_noted"] = presence.check(request["noted"])
     if searched and search_options and search_options.get("propose"):
         extra["proposals"] = _build_proposals(searched, gathered, state_dir, problems)  # 5
     volume_options = params.get("volumes")

@@ -15,11 +15,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from .. import _receipts
-from .._fs import safe_files
+from .._fs import presence, safe_files
 from .._host_task import AnyFlowResult, FlowResult, HostTask
 from .._protocol import rotated_keys as protocol
 from .._protocol.batch import BatchStep
 from .._protocol.key_certificate import WriteRow
+from .._protocol.presence import CHECK_PRESENCE
 from .._rotation import rotation_lock
 from .._stores.location import KeyLocation
 from . import provisioned_keys
@@ -28,9 +29,12 @@ _Task = HostTask[protocol.Options]
 
 
 def run(task: _Task) -> AnyFlowResult:
-    """Run a batch, or a step of disk_keys."""
+    """Run a batch, check the files of undeclared keys, or run a step of disk_keys."""
     if task.step == protocol.BATCH.name:
         return _run_batch(task)
+    if task.step == CHECK_PRESENCE.name:
+        paths = task.read_relay(CHECK_PRESENCE)
+        return FlowResult(False, [], relay=presence.check(paths))
     return provisioned_keys.run_disk_step(task)
 
 

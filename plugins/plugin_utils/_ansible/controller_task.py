@@ -17,7 +17,7 @@ from .._log.task_log import TaskLog
 from .host_connection import HostConnection
 from .host_reply import HostReply, SendStep
 from .hsm_keys import ReadSharedKeys
-from .managed_host import ManagedHost, ReadGroups
+from .managed_host import ListLocations, ManagedHost, ReadGroups
 
 if TYPE_CHECKING:  # it imports Ansible, which the agents' CLI lacks
     from .._items.declarations import Declaration
@@ -46,6 +46,7 @@ class ControllerTask(Generic[OptionsT_co]):
         hosts: The names of all hosts in the inventory.
         uses_other_vault: Returns whether one of those hosts is known to use a different vault than this task.
         read_shared_keys: Returns the keys that one of those hosts declares with ``shared_hsm``.
+        list_key_locations: Returns the locations of all keys that one of those hosts declares; None if unknown.
         read_inventory_groups: Returns the recovery groups of all those hosts.
         is_issuer: Returns whether an issuer in the inventory signs with the key at a location on the task's host.
         is_offline: Returns whether an issuer declares the CA offline that has this host and key location.
@@ -74,6 +75,7 @@ class ControllerTask(Generic[OptionsT_co]):
     hosts: Sequence[str] = ()
     uses_other_vault: Callable[[str], bool] = field(default=lambda _host: False, repr=False)
     read_shared_keys: ReadSharedKeys = field(default=lambda _host: (), repr=False)
+    list_key_locations: ListLocations = field(default=lambda _host: None, repr=False)
     read_inventory_groups: ReadGroups = field(default=lambda _is_required: (), repr=False)
     is_issuer: Callable[[str], bool] = field(default=lambda _location: False, repr=False)
     is_offline: Callable[[str, str], bool] = field(default=lambda _host, _location: False, repr=False)

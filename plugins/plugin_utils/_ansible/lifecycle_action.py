@@ -349,6 +349,7 @@ class LifecycleAction(ModuleRunner):
             hosts=self._variables.get("groups", {}).get("all", ()),
             uses_other_vault=self._host_vaults.uses_other_vault,
             read_shared_keys=self._sharing.read,
+            list_key_locations=self._sharing.list_locations,
             read_inventory_groups=self._read_inventory_groups,
             is_issuer=partial(issuers.is_issuer, host),
             is_offline=issuers.is_offline,

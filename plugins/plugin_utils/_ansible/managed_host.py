@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
 
@@ -19,6 +19,8 @@ from .hsm_keys import ReadSharedKeys
 ItemT = TypeVar("ItemT")
 #: Returns the recovery groups of all hosts. The argument is whether the caller has no others (inventory_groups.py).
 ReadGroups = Callable[[bool], Sequence[Mapping[str, Any]]]
+#: Returns the key locations that the inventory declares for a host, including absent ones; None if they are unknown.
+ListLocations = Callable[[str], Collection[str] | None]
 
 
 @dataclass(frozen=True)

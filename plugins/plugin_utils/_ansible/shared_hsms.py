@@ -44,7 +44,7 @@ class DeclaredSharing:
     def read(self, host: str) -> frozenset[SharedKey]:
         """Return the shared keys that a host declares as present."""
         if host not in self._by_host:
-            keys = [read_item(item) for item in self._read_items(host) if item.get("state") != "absent"]
+            keys = [read_item(item) for item in self._read_items(host) or () if item.get("state") != "absent"]
             self._by_host[host] = frozenset(key for key in keys if key)
         return self._by_host[host]
 
@@ -52,17 +52,24 @@ class DeclaredSharing:
         """Return the shared keys that a task may use on a host: all of the host's, if its options name any token."""
         if not _names_token(options, _MAX_DEPTH):
             return set()
-        keys = set(map(read_item, self._read_items(host)))
+        keys = set(map(read_item, self._read_items(host) or ()))
         for value in options.values():
             if isinstance(value, list):
                 keys.update(map(read_item, value))
         return {key for key in keys if key}
 
-    def _read_items(self, host: str) -> list[dict[str, object]]:
+    def list_locations(self, host: str) -> list[str] | None:
+        """Return the locations of all of a host's items, shared or not; None if they are unknown."""
+        items = self._read_items(host)
+        if items is None:
+            return None
+        return [str(item["key"]) for item in items if "key" in item]
+
+    def _read_items(self, host: str) -> list[dict[str, object]] | None:
         variables = self._variables
         if host != variables.get("inventory_hostname"):
             if host not in variables.get("groups", {}).get("all", ()):
-                return []
+                return None
             _name, variables, _own = next(iterate_host_variables([host], variables))
         if not key_lists.is_defined(variables):
             return []
@@ -70,7 +77,7 @@ class DeclaredSharing:
             scope = key_lists.open_scope(self._templar, variables)
             return scope.read_items("keyops_keys", ("key", "shared_hsm", "state"))
         except OptionError:  # the host's own tasks report it, and without a declaration its keys stay guarded
-            return []
+            return None
 
 
 def _names_token(value: object, depth: int) -> bool:

@@ -32,6 +32,7 @@ from .fleet_facts import Finding, ObservedVault
 FORMAT = "keyops-audit/1"
 _OWNER_ONLY = 0o700
 _OWNER_READ = 0o400
+_EXPIRED_KINDS = (finding_kinds.CERTIFICATE_EXPIRED, finding_kinds.UNDECLARED_CERTIFICATE_EXPIRED)
 _REPAIRABLE_KINDS = (finding_kinds.READABLE_BY_OTHERS, finding_kinds.WRONG_OWNER)
 
 
@@ -100,7 +101,7 @@ def build_outcome(
     all_keys: list[ObservedKey] = []
     for host in hosts:
         all_keys += host.keys
-    key_count = _count_verified_keys(all_keys, evaluation)
+    key_count = _count_keys(all_keys, evaluation, vault)
     certificate_rows = fleet_assets.list_certificates(hosts)
 
     today = settings.audit_time.now.date()
@@ -126,9 +127,9 @@ def build_outcome(
     }
 
 
-def _count_verified_keys(all_keys: Iterable[ObservedKey], evaluation: Evaluation) -> int:
+def _count_keys(all_keys: Iterable[ObservedKey], evaluation: Evaluation, vault: ObservedVault | None) -> int:
     """Count the distinct keys on the hosts, ignoring each reported key ID that no matching public key confirms."""
-    key_ids = set()
+    key_ids: set[str | None] = set(vault.unsearched_ids if vault else ())
     for key in all_keys:
         if _is_key_id_verified(key.host, key.location, key.key_id, evaluation):
             key_ids.add(key.key_id)
@@ -321,7 +322,7 @@ def _summarize(
         "accepted": len(finding_rows) - len(unaccepted),
         "encryption_keys": len(encryption_keys),
         "archived": archived_count,
-        "expired_certificates": all_by_id[finding_kinds.CERTIFICATE_EXPIRED.id],
+        "expired_certificates": sum(all_by_id[kind.id] for kind in _EXPIRED_KINDS),
         "expiring_certificates": all_by_id[finding_kinds.CERTIFICATE_EXPIRING.id],
         "by_id": dict(sorted(unaccepted_by_id.items())),
     }

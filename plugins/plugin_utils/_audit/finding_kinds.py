@@ -14,6 +14,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from .._items.list_advice import DECLARE_ROLE
+
 #: In ascending order.
 SEVERITIES = ("info", "low", "medium", "high", "critical")
 
@@ -548,6 +550,30 @@ DELIVERY_NOT_TAKEN = Kind(
     severity="low",
     title="File or password page that was not taken in two weeks",
     remedy="Hand it over, remove it from the station, and run the playbook people.",
+)
+UNDECLARED_KEY_LOST = Kind(
+    id="KL061",
+    slug="undeclared-key-lost",
+    severity="medium",
+    title="Archived key that is lost, and is not in keyops_keys",
+    remedy=(
+        "Add it to keyops_keys, and run the playbook archive, which prints how to recover it. To give it up, "
+        f"provision an item for it with state: absent. {DECLARE_ROLE}"
+    ),
+)
+UNDECLARED_CERTIFICATE_EXPIRED = Kind(
+    id="KL062",
+    slug="undeclared-certificate-expired",
+    severity="medium",
+    title="Expired certificate of a key that is not in keyops_keys",
+    remedy=f"Add the key to keyops_keys and run the playbook rotate, or accept this finding. {DECLARE_ROLE}",
+)
+UNDECLARED_CRL_DUE = Kind(
+    id="KL063",
+    slug="undeclared-crl-due",
+    severity="medium",
+    title="Outdated CRL for a key that is not in keyops_keys",
+    remedy=f"Add the key to keyops_keys and run the playbook rotate, or accept this finding. {DECLARE_ROLE}",
 )
 
 #: All kinds above, in the order of their definition.

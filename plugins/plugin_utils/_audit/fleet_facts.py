@@ -106,6 +106,7 @@ class ObservedVault:
         disk_keys_in_use: The IDs of the disk keys that a volume depends on.
         open_steps: What incidents still lack; None if that was not read.
         delivered: The people and the delivered certificates; None if they were not read.
+        unsearched_ids: The noted IDs of the undeclared keys whose files exist, and that the search has not identified.
     """
 
     records: dict[str, tuple[Record, ...]] = field(default_factory=dict)
@@ -132,6 +133,7 @@ class ObservedVault:
     disk_keys_in_use: frozenset[str] = frozenset()
     open_steps: tuple[OpenStep, ...] | None = None
     delivered: Deliveries | None = None
+    unsearched_ids: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)

@@ -160,6 +160,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
     volumes = reader.read(volume_reports.parse, result.get("volumes"))
     fips_mode = reader.read(_read_fips_mode, result.get("fips_mode"))
     taken = reader.read_rows("_taken", _read_taken_path)
+    noted_files = reader.read(_read_noted_files, result.get("_noted"))
     if reader.problem:
         not_searched.insert(0, NotSearched(Extent.HOST, reader.problem))
     return HostSurvey(
@@ -174,6 +175,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
         volumes=volumes,
         fips_mode=fips_mode,
         taken=frozenset(taken),
+        noted_files=noted_files or {},
     )
 
 
@@ -182,6 +184,15 @@ def _read_taken_path(path: object) -> str:
     if not isinstance(path, str):
         raise ValueError("not a path")
     return path
+
+
+def _read_noted_files(value: object) -> dict[str, bool]:
+    """Return whether each file exists, or raise ValueError. The paths are unchanged, because they are only compared."""
+    if value is None:
+        return {}
+    if not isinstance(value, Mapping) or not all(isinstance(exists, bool) for exists in value.values()):
+        raise ValueError("not a mapping of booleans")
+    return dict(value)
 
 
 def _read_fips_mode(mode: str | None) -> str | None:

@@ -276,6 +276,7 @@ class HostSurvey:
         volumes: Its LUKS headers, if it has reported them. Their text is not escaped.
         fips_mode: Whether its modules run in FIPS mode, if it has reported that.
         taken: The paths of people's files and pages that the vault lists as waiting, and that it no longer has.
+        noted_files: By path, whether the file of an undeclared key in the vault's notes exists, if it could check that.
     """
 
     name: str
@@ -289,6 +290,7 @@ class HostSurvey:
     volumes: VolumeReport | None = None
     fips_mode: str | None = None
     taken: frozenset[str] = frozenset()
+    noted_files: dict[str, bool] = field(default_factory=dict)
 
     @classmethod
     def without_answer(cls, name: str, reason: str) -> HostSurvey:

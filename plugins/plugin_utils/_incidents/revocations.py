@@ -15,6 +15,7 @@ from ...module_utils._formats.names import escape_controls
 from ...module_utils._keys import pem
 from ...module_utils._remedies import offer
 from .._ledger import certificate_standing, unexpired_certificates
+from .._ledger.certificate_chains import Leaf
 from .._ledger.entries import key_notes, reported_revocations
 from .._ledger.entries.key_notes import KnownCertificate
 from .._ledger.unexpired_certificates import Certificate
@@ -45,6 +46,7 @@ class RevocationStatus:
         waiting: A line for each certificate that is not revoked until its key is replaced.
         self_signed: A line for each certificate that no CA can revoke.
         ca_key_ids: The IDs of the keys that have a CA certificate, whatever its status.
+        ca_ids: By the digest of each certificate in ``done``, the key identifier of its CA.
     """
 
     newly_revoked: dict[str, str] = field(default_factory=dict)
@@ -58,6 +60,7 @@ class RevocationStatus:
     waiting: list[str] = field(default_factory=list)
     self_signed: list[str] = field(default_factory=list)
     ca_key_ids: set[str] = field(default_factory=set)
+    ca_ids: dict[str, str] = field(default_factory=dict)
 
     def list_sections(self, check_mode: bool, *, updates_members: bool = True) -> list[tuple[str, list[str]]]:
         """Return the report's sections about revocations, each as a heading and its lines.
@@ -166,6 +169,10 @@ def group_by_status(
                 if outcome.get("problem"):
                     problem += f" ({outcome['problem']})"
             result.by_hand.append(f"{certificate.summary}: {problem}")
+
+    for certificate in certificates:
+        if certificate.digest in result.finished and not certificate.description["self_signed"]:
+            result.ca_ids[certificate.digest] = Leaf(certificate.der).ca_id
     return result
 
 

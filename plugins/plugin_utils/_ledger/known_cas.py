@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Collection
 from dataclasses import replace
 
@@ -22,8 +23,13 @@ def has_had_crl(vault: Vault, ca_id: str) -> bool:
     return any(dates["next_update"] for dates in observed_cas.read_all(vault, [ca_id]).values())
 
 
-def find_due_crls(vault: Vault, ca_ids: Collection[str]) -> dict[str, str]:
-    """Return, by key identifier, the expiry of each of these unexpired CAs' last known CRLs that is due."""
+def find_due_crls(
+    vault: Vault, ca_ids: Collection[str], grace: datetime.timedelta = datetime.timedelta(0)
+) -> dict[str, str]:
+    """Return, by key identifier, the expiry of each of these unexpired CAs' last known CRLs that is due.
+
+    One that has not expired is left out until it has been due for the time ``grace``.
+    """
     offline = find_offline(vault)
     due = {}
     for ca_id, dates in observed_cas.read_all(vault, ca_ids).items():
@@ -31,7 +37,8 @@ def find_due_crls(vault: Vault, ca_ids: Collection[str]) -> dict[str, str]:
             continue
         end = times.parse(dates["next_update"])
         days = (end - times.parse(dates["this_update"])).days
-        if crl_dates.compute_due_time(end, days, ca_id in offline) <= times.now() < times.parse(dates["not_after"]):
+        due_time = crl_dates.compute_due_time(end, days, ca_id in offline)
+        if min(due_time + grace, end) <= times.now() < times.parse(dates["not_after"]):
             due[ca_id] = dates["next_update"]
     return due
 

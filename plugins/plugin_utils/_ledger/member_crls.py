@@ -7,12 +7,13 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from ...module_utils._formats import times
 from ...module_utils._protocol.key_services import CrlDates
 from .._vault.contract import Vault
-from .entries import observed_cas, observed_keys
+from . import standing
+from .entries import key_notes, observed_cas, observed_keys
 from .entries.observed_keys import ObservedKey, ObservedKeys
 
 
@@ -24,6 +25,37 @@ def record(vault: Vault | None, host: str, crls_by_key: Mapping[str, Mapping[str
             keys[key].crls = observed_keys.parse_crls(crls_by_key[key])
 
     return observed_keys.update(vault, host, change) if crls_by_key else []
+
+
+def find_unaware(
+    vault: Vault, hosts: Collection[str], ca_ids: Mapping[str, str], just_revoked: Collection[str]
+) -> list[tuple[str, str]]:
+    """Return the host and key of each member in service whose ``crl_file`` is older than one of these revocations.
+
+    Args:
+        ca_ids: By the digest of each revoked certificate, the key identifier of its CA.
+        just_revoked: The digests of those whose revocation no member can know yet.
+    """
+    if not ca_ids:
+        return []
+    latest = observed_cas.read_all(vault, set(ca_ids.values()))
+    # A CRL has a revocation if it was signed after the note, or is the last that its CA has reported.
+    required_times: dict[str, str] = {}
+    for digest, ca_id in ca_ids.items():
+        known = [key_notes.read_revocation_time(vault, digest), latest[ca_id]["this_update"] if ca_id in latest else ""]
+        required = min(filter(None, known), default="")
+        required_times[ca_id] = max(required, required_times.get(ca_id, ""))
+    changed_cas = {ca_id for digest, ca_id in ca_ids.items() if digest in just_revoked}
+
+    members = []
+    for host, keys in sorted(observed_keys.read_all(vault, hosts).items()):
+        for key, observed in sorted(keys.items()):
+            held = observed.crls.keys() & required_times.keys()
+            is_older = any(observed.crls[ca_id]["this_update"] < required_times[ca_id] for ca_id in held)
+            if is_older or held & changed_cas:
+                members.append((host, key))
+    out_of_service = standing.find_out_of_service(vault, {host for host, _key in members})
+    return [(host, key) for host, key in members if host not in out_of_service]
 
 
 class CurrentCrls:

@@ -71,7 +71,7 @@ def _format_state_metrics(audit: Outcome) -> Iterator[str]:
             ({"state": "expiring"}, summary["expiring_certificates"]),
         ]
         yield from _format_gauge(
-            "certificates", "Certificates of declared keys that have expired or soon will.", samples
+            "certificates", "Certificates of declared or provisioned keys that have expired or soon will.", samples
         )
 
     status = audit.get("status")

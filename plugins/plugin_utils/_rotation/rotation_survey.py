@@ -15,6 +15,7 @@ from ...module_utils._formats.names import escape_controls
 from ...module_utils._protocol import key_export_info, key_services
 from ...module_utils._protocol.rotated_keys import CERTIFICATES
 from .._certificates import due_dates
+from .._items.list_advice import DECLARE_ROLE
 from .._ledger import certificate_standing, observed_standing, standing
 from .._ledger.entries import managed_keys
 from .._operations.batch_connection import Inspection
@@ -246,7 +247,8 @@ def _warn_of_undeclared(
         state.warnings.append(
             escape_controls(
                 f"{state.host.name}: {key} was provisioned but is not in keyops_keys, so it is not renewed, and "
-                f"{finding}. Add it to keyops_keys in the inventory, or run the role rotate where it is declared"
+                f"{finding}. Add it to keyops_keys in the inventory, or run the role rotate where it is declared. "
+                f"{DECLARE_ROLE}"
             )
         )
 

@@ -25,6 +25,7 @@ from .._ledger.held_request import HeldRequest
 from .._ledger.observed_standing import WITHDRAWN, NotedStates
 from .._vault.contract import Vault
 from . import key_sightings
+from .undeclared_items import InventoryItems
 
 #: The states of certificates, grouped as the summary lists them.
 IN_TIME = ("valid", "due")
@@ -39,20 +40,33 @@ _MAX_EXAMPLES = 3
 
 @dataclass(frozen=True)
 class CertificateReport:
-    """All recorded certificates, in the order of their expiry, and their summary."""
+    """The recorded certificates.
+
+    Attributes:
+        rows: All of them, in the order of their expiry.
+        undeclared: Those that need attention, and whose keys no item declares.
+        actionable: The summary without these, and without the CRLs that only they need. Playbooks can act on it.
+    """
 
     rows: list[InstalledRow]
     summary: CertificateSummary
+    undeclared: list[InstalledRow]
+    actionable: CertificateSummary
 
 
 def read_report(
-    vault: Vault, hosts: Collection[str], events: Iterable[Event] = (), delivered: Iterable[CertificateInUse] = ()
+    vault: Vault,
+    hosts: Collection[str],
+    events: Iterable[Event] = (),
+    delivered: Sequence[CertificateInUse] = (),
+    items: InventoryItems | None = None,
 ) -> CertificateReport:
     """Evaluate what the vault has about the certificates of these hosts.
 
     Args:
         events: At least the log's recoveries.
         delivered: Further certificates, whose CAs are reported too.
+        items: What the inventory declares. Without it, every key counts as declared.
     """
     now = times.now()
     keys_by_host = observed_keys.read_all(vault, hosts)
@@ -60,6 +74,7 @@ def read_report(
     crls = member_crls.CurrentCrls(vault, keys_by_host)
     sightings = key_sightings.find(vault, keys_by_host, events)
     rows = []
+    issued = []
     former_ca = []
     outdated_crls = []
     requests = {}
@@ -73,6 +88,8 @@ def read_report(
                 state = ROLLED_BACK
             sighting = sightings.get((host, key)) if state == UNKNOWN else None
             rows.append(_describe(host, key, observed, state, sighting))
+            if observed.certificate and not observed.certificate.is_self_signed and state != WITHDRAWN:
+                issued.append(rows[-1])
             if observed.has_former_ca and state in IN_TIME:
                 former_ca.append(rows[-1])
             if state != WITHDRAWN and crls.is_lacking(observed, now):
@@ -84,7 +101,44 @@ def read_report(
     held = _describe_requests(vault, requests)
     cas = describe_cas(vault, [*certificates_in_use.list_on_hosts(keys_by_host, noted), *delivered])
     summary = _summarize(rows, cas, unrecorded, former_ca, outdated_crls, held)
-    return CertificateReport(rows, summary)
+
+    items = items or InventoryItems()
+    unrenewed_cas = _find_unrenewed_cas(cas, issued, delivered, items)
+    troubled = [*former_ca, *outdated_crls, *filter(_needs_playbook, rows)]
+    troubled += [row for row in issued if row["issuer"] in unrenewed_cas]
+    undeclared = {_name(row): row for row in troubled if not items.declares(*_name(row))}
+
+    def select_declared(selected: Iterable[InstalledRow]) -> list[InstalledRow]:
+        return [row for row in selected if _name(row) not in undeclared]
+
+    renewed_cas = [ca for ca in cas if ca["name"] not in unrenewed_cas]
+    actionable = _summarize(
+        select_declared(rows), renewed_cas, unrecorded, select_declared(former_ca), select_declared(outdated_crls), held
+    )
+    return CertificateReport(rows, summary, list(undeclared.values()), actionable)
+
+
+def _name(row: InstalledRow) -> tuple[str, str]:
+    return row["host"], row["key"]
+
+
+def _needs_playbook(row: InstalledRow) -> bool:
+    """Return whether a key needs rotate or provision. A lost key can be requested without its item."""
+    if row["state"] == WITHDRAWN or row["requested"]:
+        return False
+    return row["state"] not in IN_TIME or row["unverified"]
+
+
+def _find_unrenewed_cas(
+    cas: Iterable[CaRow], issued: Iterable[InstalledRow], delivered: Iterable[CertificateInUse], items: InventoryItems
+) -> set[str]:
+    """Return the names of the CAs whose CRLs are overdue, and that only undeclared keys use."""
+    overdue = {ca["name"] for ca in cas if ca["crl_state"] in OVERDUE and not ca["mount"]}
+    overdue -= {certificate.cas.issuer for certificate in delivered}
+    for row in issued:
+        if row["issuer"] in overdue and items.declares(*_name(row)):
+            overdue.discard(str(row["issuer"]))
+    return overdue
 
 
 def _describe_requests(vault: Vault, requests: Mapping[tuple[str, str], HeldRequest]) -> list[HeldRequestRow]:

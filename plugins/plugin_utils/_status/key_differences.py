@@ -12,12 +12,14 @@ from ...module_utils._protocol.archive_status import DifferenceRow
 from ...module_utils._statements.event_statement import Event
 from ...module_utils._stores import spellings
 from .._archive import difference_texts
+from .._items.list_advice import DECLARE_ROLE
 from .._ledger import differences, holdings, standing
 from .._ledger.differences import Difference, Presence
 from .._ledger.entries import observed_keys
 from .._recoverability.survey import Survey
 from .._vault.contract import Vault
 from . import key_sightings
+from .undeclared_items import InventoryItems
 
 
 def find(vault: Vault, survey: Survey, events: Sequence[Event], hosts: Collection[str]) -> list[Difference]:
@@ -69,13 +71,17 @@ def explain(
 
 
 def describe(
-    vault: Vault, found: Sequence[Difference], survey: Survey, inventory: Sequence[str]
+    vault: Vault, found: Sequence[Difference], survey: Survey, inventory: Sequence[str], items: InventoryItems
 ) -> list[DifferenceRow]:
     """Return the status report's entry for each difference."""
     departed = standing.find_departed_keys(vault, [difference.key_id for difference in found])
     rows = []
     for difference in found:
         text = explain(difference, survey, departed, inventory)
+        is_archived = difference.is_noted or difference.key_id in survey.archives
+        needs_item = difference.cause is differences.Cause.DISPLACED or not is_archived  # a request needs none
+        if needs_item and not items.declares(difference.host, difference.location):
+            text = text._replace(advice=f"Add it to keyops_keys. {DECLARE_ROLE}", command=None)
         row = DifferenceRow(
             cause=difference.cause.value,
             host=difference.host,

@@ -13,8 +13,10 @@ from typing import NamedTuple
 
 from ...module_utils._certification.held_requests import DENIED, PENDING
 from ...module_utils._formats import times
+from ...module_utils._formats.names import escape_controls, join_first
 from ...module_utils._protocol.archive_status import CertificateSummary, NextStepRow, OpenRow, Status
 from ...module_utils._remedies import offer
+from .._items.list_advice import DECLARE_ROLE
 from .._ledger.commands import format_command
 from .._ledger.held_request import UNWANTED
 from .._recoverability import explanations
@@ -23,6 +25,10 @@ from . import certificate_states, volume_states
 
 #: How long before an agent's certificate expires its renewal is due.
 _RENEWAL_PERIOD = datetime.timedelta(days=30)
+_MAX_NAMED_KEYS = 3
+_UNRENEWED = (
+    "gets no new certificate or CRL. If you have renewed or deleted it yourself, the daily rotation records that."
+)
 
 
 class _Step(NamedTuple):
@@ -42,6 +48,8 @@ def list_steps(
     for_owners: Sequence[NextStepRow],
     history_requests: Collection[str],
     data_requests: Collection[str],
+    certificates: certificate_states.CertificateReport,
+    undeclared: Mapping[str, tuple[str, str]],
 ) -> list[NextStepRow]:
     """Return the actions that the operator of the key archive should take next, each with its text and any command.
 
@@ -56,16 +64,20 @@ def list_steps(
         for_owners: The steps that deliver keys.
         history_requests: The IDs of the recovery requests that those steps complete.
         data_requests: The IDs of those that the playbook recover_data has probably created.
+        undeclared: By key ID, the host and location of each unrecoverable key that no item declares.
     """
     if status["stale"]:  # any other advice would rest on data that may be incomplete
         return [{"text": "Bring the vault up to date as described above, and run the status again.", "command": None}]
 
-    steps = list(_recommend_for_keys(survey))
+    steps = list(_recommend_declaring(list(undeclared.values()), "is not archived again."))
+    steps += _recommend_for_keys(survey, undeclared)
     steps += _recommend_for_volumes(status["disks"]["counts"])
     steps += _recommend_for_alarms(status)
     steps += _recommend_for_offline_cas(status)
     steps += _recommend_for_held_requests(status)
-    steps += _recommend_for_certificates(status["certificates"])
+    steps += _recommend_for_certificates(certificates.actionable)
+    unrenewed = [(row["host"], row["key"]) for row in certificates.undeclared]
+    steps += _recommend_declaring(unrenewed, _UNRENEWED)
     urgent = _format_steps(steps, inventory)
 
     steps = list(_recommend_for_former_quorums(status, survey, waiting))
@@ -96,8 +108,19 @@ def _ask_agents(text: str) -> _Step:
     return _Step(offer(text, "collect_replies"), "agents")
 
 
-def _recommend_for_keys(survey: Survey) -> Iterator[_Step]:
-    """Recommend actions for unrecoverable keys, and for shares that still belong to former agents."""
+def _recommend_declaring(keys: Sequence[tuple[str, str]], consequence: str) -> Iterator[_Step]:
+    """Yield one step for these undeclared keys, each given by its host and location. No playbook would act on them."""
+    if keys:
+        names = escape_controls(join_first(sorted({f"{host}:{key}" for host, key in keys}), _MAX_NAMED_KEYS))
+        add = offer(f"Add {names} to keyops_keys", "add_item")
+        yield _Step(f"{add}: without an item, a key {consequence} {DECLARE_ROLE}")
+
+
+def _recommend_for_keys(survey: Survey, undeclared: Collection[str]) -> Iterator[_Step]:
+    """Recommend actions for unrecoverable keys, and for shares that still belong to former agents.
+
+    ``undeclared`` has the IDs of the keys that the playbook archive would skip.
+    """
     reachable_agents: set[str] = set()
     lost_agents: set[str] = set()
     mentioned_agents: set[str] = set()
@@ -110,8 +133,9 @@ def _recommend_for_keys(survey: Survey) -> Iterator[_Step]:
             cause = explanations.explain_obstacle(assessed, survey.roster)
             mentioned_agents.update(cause.handover_agents)
             yield _Step(cause.remedy, "agents" if cause.handover_agents else None)
-            if cause.is_final:
+            if cause.is_final and assessed.key.key_id not in undeclared:
                 yield _Step("Archive the keys that are still on their hosts again.", "archive")
+            if cause.is_final:
                 yield _Step(
                     "Write off the keys that are lost for good, by key ID (keyops_find shows it), owner or host.",
                     "agents",
@@ -210,8 +234,7 @@ def _recommend_for_certificates(summary: CertificateSummary) -> Iterator[_Step]:
         yield _Step(f"{text}. {offer('Then provision', 'run', playbook='provision')}.", "provision")
     if counts["unknown"] > counts["uncertified"] + counts["requested"]:
         text = offer("Provision the keys whose certificates are unknown", "run", playbook="provision")
-        exceptions = "Without an issuer, install the certificate first. For a key that is not in keyops_keys, rotate."
-        yield _Step(f"{text}. {exceptions}", "provision")
+        yield _Step(f"{text}. Without an issuer, install the certificate first.", "provision")
 
 
 def _recommend_for_former_quorums(status: Status, survey: Survey, waiting: Collection[str]) -> Iterator[_Step]:

@@ -12,7 +12,6 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from ...module_utils._formats import times
 from ...module_utils._protocol.archive_status import (
     AgentRow,
-    CertificateSummary,
     DepositRow,
     KeyCounts,
     LetterRow,
@@ -46,6 +45,7 @@ from . import (
 )
 from .activity import Activity, read_activity
 from .deliveries import Deliveries
+from .undeclared_items import InventoryItems
 
 FORMAT = "keyops-status/1"
 #: The maximum number of keys that are named for each cause.
@@ -58,11 +58,12 @@ def read_status(
     events: Sequence[Event],
     hosts: Collection[str],
     inventory: Sequence[str],
-    certificates: CertificateSummary | None = None,
+    certificates: certificate_states.CertificateReport | None = None,
     disks: VolumeSummary | None = None,
     differences: Sequence[Difference] | None = None,
     open_steps: Sequence[OpenStep] | None = None,
     delivered: Deliveries | None = None,
+    items: InventoryItems | None = None,
 ) -> Status:
     """Return a vault's status: the recoverability of its keys, its agents, unfinished work and recommended actions.
 
@@ -71,11 +72,12 @@ def read_status(
         events: The entries of the event log; at least those that ``activity.read_events`` returns.
         hosts: All hosts in the inventory.
         inventory: The inventory sources, as ``-i`` takes them, for the recommended commands.
-        certificates: The summary of the hosts' certificates, if the caller has already read it.
-        disks: Likewise, that of their LUKS volumes.
+        certificates: The report on the hosts' certificates, if the caller has already read it.
+        disks: Likewise, the summary of their LUKS volumes.
         differences: The keys that the hosts lack, if the caller has inspected them.
         open_steps: What incidents still lack, if the caller has already read it.
         delivered: Likewise, the people and the delivered certificates.
+        items: What the inventory declares. Without it, every key counts as declared.
     """
     activity = read_activity(vault, survey, events)
     roster = survey.roster
@@ -96,6 +98,9 @@ def read_status(
         open_steps = incident_steps.find(vault, survey, hosts)
     if delivered is None:
         delivered = deliveries.read(vault, survey.archives, events)
+    items = items or InventoryItems()
+    if certificates is None:
+        certificates = certificate_states.read_report(vault, hosts, events, delivered.in_use, items)
 
     status: Status = {
         "format": FORMAT,
@@ -103,10 +108,10 @@ def read_status(
         "vault": vault.address,
         "stale": _explain_stale_vault(vault) or lost_bans.explain(vault, events),
         "counts": _count_keys_by_state(archived, len(survey.keys)),
-        "certificates": certificates or certificate_states.read_report(vault, hosts, events, delivered.in_use).summary,
+        "certificates": certificates.summary,
         "delivered": deliveries.summarize(delivered),
         "disks": disks or volume_states.summarize(volume_states.read_rows(vault, survey, hosts)),
-        "differences": key_differences.describe(vault, differences, survey, inventory),
+        "differences": key_differences.describe(vault, differences, survey, inventory, items),
         "unfinished_departures": [step.person for step in open_steps if step.task is Task.FINISH_DEPARTURE],
         "not_recoverable": _tally_keys(_pair_with_causes(unrecoverable, roster)),
         "written_off": _tally_keys((str(item.key.write_off), item) for item in archived if item.is_written_off),
@@ -139,8 +144,18 @@ def read_status(
     for_owners = delivery_steps.recommend(delivered, inventory)
     history_requests = delivery_steps.find_history_requests(vault, delivered.people, activity.requests)
     data_requests = delivery_steps.find_data_requests(vault, delivered.people, activity.requests)
+    undeclared = items.find_unrecoverable(vault, survey, hosts)
     status["next"] = next_steps.list_steps(
-        status, survey, inventory, waiting_key_ids, incidents, for_owners, history_requests, data_requests
+        status,
+        survey,
+        inventory,
+        waiting_key_ids,
+        incidents,
+        for_owners,
+        history_requests,
+        data_requests,
+        certificates,
+        undeclared,
     )
     return status
 

@@ -31,6 +31,7 @@ from .._status import (
     status_data,
     volume_states,
 )
+from .._status.undeclared_items import InventoryItems
 
 _STATUS_FILE_PREFIX = f'{{"format": "{status_data.FORMAT}"'.encode()
 
@@ -58,7 +59,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         events, index = activity.read_events_and_index(task.vault)
         histories = key_lookup.read_histories(task.vault, [match.key.key_id for match in matches])
         delivered = deliveries.read(task.vault, survey.archives, events)
-        certificates = certificate_states.read_report(task.vault, hosts, events, delivered.in_use)
+        items = InventoryItems(task.list_key_locations)
+        certificates = certificate_states.read_report(task.vault, hosts, events, delivered.in_use, items)
         volumes = volume_states.read_rows(task.vault, survey, hosts)
         disks = volume_states.summarize(volumes)
         open_steps = incident_steps.find(task.vault, survey, hosts, task.read_shared_keys)
@@ -68,10 +70,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             events,
             hosts,
             task.inventory,
-            certificates.summary,
+            certificates,
             disks,
             open_steps=open_steps,
             delivered=delivered,
+            items=items,
         )
     except VaultForbidden as error:
         raise type(error)(f"{error}. On a vault server, the status requires the duty auditor") from error

@@ -40,6 +40,7 @@ from .._audit import (
     people_rows,
     renewal_plans,
     signing_response,
+    undeclared_findings,
     unresolved_findings,
     vault_facts,
 )
@@ -58,6 +59,7 @@ from .._recoverability.collector import pause_garbage_collector
 from .._recoverability.survey import read_survey
 from .._report import audit_files
 from .._status import status_data, unlisted_hosts
+from .._status.undeclared_items import InventoryItems
 
 #: The most findings in the module's result if all are stored in a file. Ansible takes minutes to pass on many.
 _MAX_RETURNED_FINDINGS = 100
@@ -186,6 +188,7 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     acceptances = accepted_findings.read_acceptances(params["accepted"], settings.audit_time.now.date())
     gathered = _read_mapping(params["gathered"], "gathered")
     hosts = gathered_facts.read_hosts(gathered, declared)
+    locations = {host: _list_locations(items) for host, items in declared.items()}
 
     observed_vault = None
     has_new_checks = False
@@ -194,6 +197,7 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
         stored = _inspect_vault(task, hosts, settings)
         stored = incident_findings.add(task.vault, stored, task.hosts, task.inventory, task.read_shared_keys)
         stored = location_findings.add_differences(task.vault, stored, hosts, task.is_offline, task.hosts)
+        stored = undeclared_findings.add(task.vault, stored, hosts, locations)
         observed_vault = disk_checks.check_fleet(task.vault, hosts, stored)
         has_new_checks, disk_messages = disk_checks.store(
             task.vault, stored.survey.slot_notes, observed_vault.survey.slot_notes, task.check_mode
@@ -211,7 +215,7 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
 
     outcome = audit_outcome.build_outcome(hosts, observed_vault, settings, evaluation, acceptances)
     host_names = settings.hosts | {host.name for host in hosts}
-    status, status_notes = _read_status(task, observed_vault, host_names, bool(responses))
+    status, status_notes = _read_status(task, observed_vault, host_names, bool(responses), locations)
     outcome["responses"] = responses
     outcome["status"] = status
     outcome["notes"] += status_notes + disk_messages
@@ -225,6 +229,10 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
 
     reached = params["fail_at"] != "never" and audit_outcome.reaches_severity(outcome, params["fail_at"])
     return {"changed": bool(responses) or has_new_checks, "audit": outcome, "reached": reached}
+
+
+def _list_locations(items: Iterable[Declaration]) -> list[str]:
+    return [item.key for item in items if item.has_key]
 
 
 def _read_settings(
@@ -293,11 +301,13 @@ def _read_status(
     observed_vault: ObservedVault | None,
     hosts: frozenset[str],
     has_responded: bool,
+    locations: Mapping[str, Sequence[str]],
 ) -> tuple[Status | None, list[str]]:
     """Return a report on which archived keys can be recovered, or None, and messages on why no report could be made.
 
     The report is that of the playbook ``status``. ``has_responded`` is whether this audit may have blocked the recovery
-    of keys since it read the archive (``observed_vault``), in which case the archive is read again.
+    of keys since it read the archive (``observed_vault``), in which case the archive is read again. ``locations`` has
+    those of each audited host's items.
     """
     groups = task.params["recovery_groups"]
     if observed_vault is None or not observed_vault.survey.keys:
@@ -318,6 +328,7 @@ def _read_status(
             differences=observed_vault.differences,
             open_steps=observed_vault.open_steps,
             delivered=observed_vault.delivered,
+            items=InventoryItems(locations.get),
         )
     except VaultForbidden:
         return None, ["agents' proofs, requests and deposits: this credential may not read them; use the auditor's"]

@@ -14,16 +14,22 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.managed_host import Placement
 from .._archive.archive_results import Archived
 from .._archive.sealer import Sealer
-from .._operations import isolation
+from .._operations import isolation, undeclared_warnings
 from .._operations.archiving import Archiving, archive
 
 
 def run(
-    task: ControllerTask[protocol.Options], signing_files: Sequence[str] = (), optional: Mapping[str, str] | None = None
+    task: ControllerTask[protocol.Options],
+    signing_files: Sequence[str] = (),
+    optional: Mapping[str, str] | None = None,
+    declared: Sequence[str] | None = None,
 ) -> TaskResult:
     """Archive the task's keys. If a token fails, archive those in the other stores before the task fails.
 
-    ``signing_files`` has the paths of the host's declared signing keys. ``optional`` is as in ``Archiving``.
+    Args:
+        signing_files: The paths of the host's declared signing keys.
+        optional: As in ``Archiving``.
+        declared: The locations of all its items. Only the role knows them, so only it warns of the other keys.
     """
     host = task.describe_host()
     all_items = task.params["keys"]
@@ -39,7 +45,14 @@ def run(
             Archiving(host, items, task.params, placement, sealer, other_files=others, optional=optional or {})
         )
 
-    outcome = isolation.run_by_store(Archived, all_items, archive_some)
+    outcome = Archived()
+    if all_items or declared is None:
+        outcome = isolation.run_by_store(Archived, all_items, archive_some)
+    if declared is not None:
+        found_ids = {row["key_id"] for row in outcome.rows if row["state"] != "lost"}
+        groups = task.params["recovery_groups"] or []
+        warnings = undeclared_warnings.list_warnings(host, declared, found_ids, groups, task.expected)
+        outcome = outcome.add_warnings(warnings)
     if outcome.lost_keys:
         return outcome.report()
     return outcome.build_result()

@@ -19,7 +19,7 @@ The vault has all the state, so every call can be repeated. In check mode, new o
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
@@ -42,6 +42,7 @@ from .._incidents import (
     host_keys,
     revocations,
     shared_hsm_keys,
+    stale_crl_files,
     stolen_copies,
     stolen_disk_keys,
 )
@@ -68,10 +69,16 @@ from .._recoverability.survey import Survey, read_survey
 from .._vault.predicted import PredictedVault
 
 
-def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ()) -> TaskResult:
+def run(
+    task: ControllerTask[protocol.Options],
+    owned: Sequence[OwnedItem] = (),
+    has_roots: Callable[[str], bool] = lambda _host: True,
+) -> TaskResult:
     """Ban stolen keys, take a compromised host out of service, and report what must be revoked and replaced.
 
-    ``owned`` has the inventory's items, which only a departure needs.
+    Args:
+        owned: The inventory's items, which only a departure needs.
+        has_roots: Returns whether a host has ``keyops_trusted_roots``, without which no ``crl_file`` is updated.
     """
     params = task.params
     _check_options(params)
@@ -80,7 +87,7 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
     if task.check_mode:
         task = replace(task, vault=PredictedVault.of(task.vault))
     if params["departed_owner"]:
-        return _run_departure(task, params["departed_owner"], owned)
+        return _run_departure(task, params["departed_owner"], owned, has_roots)
     survey = read_survey(task.vault, params["recovery_groups"])
 
     given_certificates = _read_certificate(params["certificate"])
@@ -110,7 +117,7 @@ def run(task: ControllerTask[protocol.Options], owned: Sequence[OwnedItem] = ())
 
     revoked = _record_revocations(task, survey, key_ids, copies)  # 4
     remaining_steps = _list_remaining_steps(task, survey, key_ids, unknown, copies)
-    remaining_steps += revoked.list_remaining_steps() + lost_records.list_remaining_steps()
+    remaining_steps += _list_steps_for_revocations(task, revoked, has_roots)
     disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
     if params["found"] is not None:
         remaining_steps += disks.steps
@@ -195,7 +202,9 @@ def _read_awaited_requests(task: ControllerTask[protocol.Options], hosts: Iterab
     return awaited
 
 
-def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem]) -> TaskResult:
+def _run_departure(
+    task: ControllerTask[protocol.Options], owner: str, owned: Sequence[OwnedItem], has_roots: Callable[[str], bool]
+) -> TaskResult:
     """Record that an owner has left or returned. The result names no key and no host, so none is searched."""
     resolved = resolve_owner(task.vault, owner, owned, task.hosts)
     name = owner_spellings.normalize(resolved.name)
@@ -203,7 +212,7 @@ def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Se
     address = "" if given == name else given
     departure = Departure(task.vault, task.log, name, task.params, task.check_mode, task.inventory, address)
     outcome = departure.cancel() if task.params["returned"] else departure.record(owned, task.hosts)
-    remaining_steps = outcome.revoked.list_remaining_steps() + lost_records.list_remaining_steps()
+    remaining_steps = _list_steps_for_revocations(task, outcome.revoked, has_roots)
     manual_steps = list(outcome.manual_steps)
     if outcome.copies:
         manual_steps.append("Remove the keys that may still be on hosts, as described above.")
@@ -223,6 +232,15 @@ def _run_departure(task: ControllerTask[protocol.Options], owner: str, owned: Se
         "left": remaining_steps,
         "lines": _finish_report(task, outcome.sections, [*remaining_steps, *manual_steps, *resolved.warnings]),
     }
+
+
+def _list_steps_for_revocations(
+    task: ControllerTask[protocol.Options], revoked: revocations.RevocationStatus, has_roots: Callable[[str], bool]
+) -> list[str]:
+    """Return what the operator must still do so that the certificates are revoked, and the members reject them."""
+    steps = revoked.list_remaining_steps() + lost_records.list_remaining_steps()
+    steps += stale_crl_files.list_steps(task.vault, task.hosts, revoked, task.list_key_locations, has_roots)
+    return steps
 
 
 def _check_options(params: protocol.Options) -> None:

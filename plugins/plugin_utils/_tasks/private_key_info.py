@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
+from ...module_utils._errors import VaultForbidden
 from ...module_utils._protocol import private_key_info as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.disk_keys import DiskItem
@@ -22,7 +23,7 @@ from .._ansible import spool
 from .._ansible.controller_task import ControllerTask
 from .._disks import volume_reports
 from .._host_survey import search_scope
-from .._ledger import people, slot_notes
+from .._ledger import people, slot_notes, undeclared_keys
 
 #: The maximum number of rows of each kind without a search. It equals the default of search.max_results.
 _DEFAULT_MAX_ROWS = 5000
@@ -77,7 +78,9 @@ def _inspect_with_volumes(
     """Have the host read the headers of its declared and recorded volumes too, and add what the audit compares."""
     notes = slot_notes.read(task.vault, [task.host])[task.host] if task.vault else []
     devices = options["devices"] + volume_reports.list_devices(disks, notes)
-    request = protocol.InspectRequest(waiting=_list_waiting(task)) if task.params.get("_people") else None
+    waiting = _list_waiting(task) if task.params.get("_people") else []
+    noted = _list_undeclared_files(task) if search else []
+    request = protocol.InspectRequest(waiting=waiting, noted=noted) if waiting or noted else None
     reply = task.call(protocol.INSPECT, request, spool=None, search=search, volumes={**options, "devices": devices})
     result = dict(reply.raw)
     reported = result.get("volumes")
@@ -96,6 +99,17 @@ def _list_waiting(task: ControllerTask[protocol.Options]) -> list[str]:
     for _person, delivery in deliveries:
         paths += delivery.waiting
     return paths
+
+
+def _list_undeclared_files(task: ControllerTask[protocol.Options]) -> list[str]:
+    """Return the paths of the keys that the vault places on this host, and that the task does not name."""
+    if task.vault is None:
+        return []
+    named = [item["key"] for item in task.params.get("keys") or ()]
+    try:
+        return [key.file for key in undeclared_keys.read(task.vault, task.host, named) if key.file]
+    except VaultForbidden:  # the audit reports that its credential lacks this right
+        return []
 
 
 def _mark_incomplete(result: TaskResult, omissions: list[str]) -> None:
@@ -128,4 +142,5 @@ def _iterate_row_limits(params: protocol.Options) -> Iterator[tuple[str, int]]:
     yield "kept_files", limit * _KEPT_FILES_PER_ROW
     yield "installed_certificates", named_key_count
     yield "_taken", limit * _KEPT_FILES_PER_ROW
+    yield "_noted", limit * _RECEIPTS_PER_ROW
     yield "public_keys", limit * _PUBLIC_KEYS_PER_ROW

@@ -14,6 +14,7 @@
    A key on a shared HSM is switched only when all its hosts are ready (shared_switches.py).
 6. Remove the old keys whose retention period has passed.
 7. Check the disks, and replace their keys that are due, once per run (disk_enrolment.py).
+8. Warn of undeclared keys that are lost, unrecoverable or without a current CRL, once per run (undeclared_warnings.py).
 
 Each step is the operation of a single module, and the keys that it has touched are then planned again. A key with a
 problem stops, and the others continue. Where only Ansible can go on, the result says what it must do, and the role
@@ -45,7 +46,7 @@ from .._items import declarations
 from .._items.declarations import Declaration
 from .._ledger import location_notes, slot_notes
 from .._ledger.entries import owner_notes, token_users
-from .._operations import disk_enrolment, hsm_sharers
+from .._operations import disk_enrolment, hsm_sharers, undeclared_warnings
 from .._owners import declared_owners
 from .._provisioning import service_reloads
 from .._rotation import (
@@ -105,6 +106,7 @@ def run(
         raise HostFailed({**stopped.further_values, **stopped.failure.build_result(), **changes})
 
     state.warnings += rotation_observations.record(state)
+    state.warnings += _check_undeclared_keys(state)  # 8
     state.warnings += provisioned_keys.compare_addresses(task, state.items.rotated.values())
     values, failure = rotation_results.conclude(state)
     # The playbook compromise updates these files itself, after its revocations.
@@ -193,6 +195,15 @@ def _rotate_disks(task: _Task, state: RotationState) -> Outcome[disk_keys.Row]:
     job = disk_enrolment.DiskEnrolment(state.host, disks, settings, task.expected, task.read_disk_credential)
     rotation = Rotation(criteria.key_ids, criteria.before, criteria.compromised, is_partial)
     return disk_enrolment.enrol(job, state.connection.volumes, rotation)
+
+
+def _check_undeclared_keys(state: RotationState) -> list[str]:
+    """Return the warnings of a run for all keys. The CRLs that this task has renewed must already be recorded."""
+    if not state.progress.is_first or state.params["only"] or state.criteria.compromised:
+        return []
+    found_ids = {row["key_id"] for row in state.progress.results}
+    groups = state.params["recovery_groups"] or []
+    return undeclared_warnings.list_warnings(state.host, state.items.locations, found_ids, groups, state.expected)
 
 
 def _check_undeclared_disks(host: ManagedHost) -> list[str]:

@@ -6,7 +6,7 @@
   keyops.lifecycle.key_archive:
     keys: "{{ __keyops_to_archive }}"
     predecessors: true
-    other_keys: "{{ __keyops_keys | keyops.lifecycle.key_locations }}"
+    other_keys: "{{ __keyops_keys | keyops.lifecycle.key_locations if __keyops_to_archive else [] }}"
     key_owner: "{{ keyops_key_owner }}"
     recovery_groups: "{{ keyops_recovery_groups }}"
     minimum_threshold: "{{ keyops_minimum_threshold }}"
@@ -24,4 +24,7 @@
       {{ (__keyops_keys | rejectattr('key', 'in', dict.fromkeys(__keyops_delivered_keys)) | list
           if __keyops_delivered_keys is defined and __keyops_keys | selectattr('key', 'undefined') | list == [] else __keyops_keys or [])
          | keyops.lifecycle.key_options('key_archive') }}
-  when: __keyops_to_archive | length > 0
+  # Without a key to archive, the task only warns of the keys that the vault knows and the list lacks.
+  when: >-
+    __keyops_to_archive | length > 0
+    or ((__keyops_keys or []) | length > 0 and lookup('keyops.lifecycle.vault', 'archiver', default=none, errors='ignore') is mapping)

@@ -82,6 +82,9 @@ def test_exactly_what_was_planted(world: PlantedFleet, first: str) -> None:
         "KL058",
         "KL059",
         "KL060",
+        "KL061",
+        "KL062",
+        "KL063",
     }
     assert "KL002" in first and "limit high" in first
     assert world.outcome["summary"]["hosts_audited"] == 3 and world.outcome["notes"] == []

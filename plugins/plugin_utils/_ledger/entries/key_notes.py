@@ -285,3 +285,10 @@ def add_revocations(vault: Vault, revokers: Mapping[str, str]) -> None:
         paths.revocation(digest): notes.dump(_REVOCATION_FORMAT, by=revoker) for digest, revoker in revokers.items()
     }
     vault.create(objects)
+
+
+def read_revocation_time(vault: Vault, digest: str) -> str | None:
+    """Return when the revocation of a certificate was noted, or None if it has no valid note."""
+    for note in notes.read(vault, [paths.revocation(digest)], _REVOCATION_FORMAT, ("by",)):
+        return note["created"]
+    return None

@@ -306,8 +306,9 @@ def test_a_due_key_that_the_inventory_lacks_is_named_and_provisioning_warns(site
 
     advance(23)
     site.rotate()
-    (warning,) = site.roles.warnings
+    warning, of_crl = site.roles.warnings
     assert item["key"] in warning and "not in keyops_keys" in warning
+    assert item["key"] in of_crl and "the CRL of its CA" in of_crl
     assert any("expires at" in warning for warning in site.provision(item)["warnings"])
 
     os.remove(item["key"])

@@ -1,0 +1,305 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A key that the vault knows and no list declares is reported, and fails only a compromise."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from issuers.new_fleet import build_issuer
+from plays.counted_fleet import CountedFleet
+from plays.story import create_scene
+from simulation.clock import Clock
+from simulation.player.runs import Outcome, Run
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
+
+pytestmark = pytest.mark.system
+
+LINE = "keyops_keys__ROLE: {role: ROLE}"
+
+
+class Fleet(CountedFleet):
+    """The host ``host0``, whose inventory has a signing key without a certificate, and a CA on the host ``ca``."""
+
+    def __init__(self, directory: Path, clock: Clock) -> None:
+        super().__init__(directory, 1)
+        self.clock = clock
+        self.items = self.hosts["host0"]["keyops_keys"]
+        self.items.append({"key": f"{directory}/host0/jwt.key", "usage": "signature", "algorithm": "ec-p256"})
+        self.hosts["host0"]["keyops_audit_paths"] = [f"{directory}/host0"]
+        self.shared["keyops_strict"] = True
+        self.shared["keyops_audit_weak_keys"] = "off"
+        self.shared["keyops_trusted_roots"] = [{"host": "ca", "certificate": self.root["certificate"]}]
+
+    def run(self, playbook: str, succeeds: bool = True, check_mode: bool = False, **variables: object) -> Outcome:
+        outcome = self.play(Run(playbook, variables, check_mode=check_mode), **self.shared)
+        assert outcome.succeeded == succeeds, outcome.message
+        return outcome
+
+    def add_archived(self, name: str = "doc", **options: object) -> dict:
+        item = {"key": f"{self.directory}/host0/{name}.key", "usage": "key_agreement", "algorithm": "ec-p256"}
+        self.items.append({**item, **options})
+        return self.items[-1]
+
+    def add_tls(self, name: str = "api", days: int = 365, **options: object) -> dict:
+        return self.declare("host0", name, "tls_client", build_issuer(self.root, "ca", days=days), **options)
+
+    def add_member(self) -> dict:
+        return self.add_tls(crl_file=f"{self.directory}/host0/crls.pem")
+
+    def undeclare(self, item: dict) -> dict:
+        """Provision all items, and then delete this one."""
+        self.run("provision")
+        self.items.remove(item)
+        return item
+
+    def replace_agents(self) -> None:
+        (self.directory / "successors").mkdir()
+        self.shared["keyops_recovery_groups"] = create_scene(self.directory / "successors", agents=2).groups()
+
+    def audit(self) -> dict:
+        self.run("audit", keyops_audit_dir=f"{self.directory}/audit")
+        return json.loads((self.directory / "audit/audit.json").read_text())
+
+    def list_findings(self) -> list[tuple[str, str, str]]:
+        """Return the ID, severity and location of the findings about undeclared keys, each of which shows the line."""
+        rows = [row for row in self.audit()["findings"] if row["slug"].startswith("undeclared-")]
+        assert all(LINE in row["remedy"] for row in rows)
+        return [(row["id"], row["severity"], row["place"]) for row in rows]
+
+    def read_advice(self, succeeds: bool = True) -> tuple[set[str], str]:
+        """Return the playbooks that the status advises, and the text of its steps."""
+        self.run("status", succeeds, keyops_status_file=f"{self.directory}/status.json")
+        steps = json.loads((self.directory / "status.json").read_text())["next"]
+        commands = " ".join(step["command"] or "" for step in steps)
+        playbooks = {name for name in ("rotate", "provision", "archive") if f"lifecycle.{name}" in commands}
+        return playbooks, " ".join(step["text"] for step in steps)
+
+    def steal(self, item: dict, succeeds: bool) -> Outcome:
+        stolen = self.directory / "stolen.pem"
+        if not stolen.exists():
+            shutil.copy(item["certificate"], stolen)
+        self.clock.advance(seconds=2)
+        return self.run("compromise", succeeds, keyops_compromised_certificate=str(stolen), keyops_reason="stolen")
+
+
+@pytest.fixture
+def fleet(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Fleet]:
+    monkeypatch.chdir(tmp_path)
+    clock = Clock()
+    # The agents' certificates are valid from the real time at which the test creates them.
+    clock.advance(hours=1, seconds=(times.now() - clock.now()).total_seconds())
+    with clock.install():
+        yield Fleet(tmp_path / "fleet", clock)
+
+
+def assert_warns(fleet: Fleet, item: dict, problem: str) -> None:
+    for playbook in ("rotate", "archive"):
+        screen = fleet.run(playbook).screen
+        assert screen.count(f"{item['key']} is not in this run's keyops_keys") == 1, playbook
+        assert problem in screen and LINE in screen, playbook
+
+
+def assert_silent(fleet: Fleet) -> None:
+    for playbook in ("rotate", "archive"):
+        screen = fleet.run(playbook).screen
+        assert "keyops_keys" not in screen, screen
+
+
+def test_a_lost_key_is_reported_until_it_is_given_up(fleet: Fleet) -> None:
+    item = fleet.undeclare(fleet.add_archived())
+    assert_silent(fleet)
+    assert fleet.list_findings() == []
+
+    Path(item["key"]).unlink()
+    assert_warns(fleet, item, "it is lost")
+    assert "it is lost" in fleet.run("archive", check_mode=True).screen
+    assert fleet.list_findings() == [("KL061", "medium", item["key"])]
+
+    fleet.items.append(item)
+    assert "lifecycle.request" in fleet.run("archive", succeeds=False).message
+    item["state"] = "absent"
+    fleet.undeclare(item)
+    assert_silent(fleet)
+    assert fleet.list_findings() == []
+
+
+def test_archive_reports_a_lost_key_while_it_archives_others(fleet: Fleet) -> None:
+    fleet.add_archived("mail")
+    item = fleet.undeclare(fleet.add_archived())
+    Path(item["key"]).unlink()
+    assert_warns(fleet, item, "it is lost")
+
+
+def test_a_host_without_items_is_checked_but_need_not_answer(fleet: Fleet) -> None:
+    item = fleet.undeclare(fleet.add_archived())
+    fleet.items.clear()
+    Path(item["key"]).unlink()
+    assert "it is lost" in fleet.run("rotate").screen
+    assert fleet.list_findings() == [("KL061", "medium", item["key"])]
+
+    fleet.unreachable.add("host0")
+    screen = fleet.run("rotate").screen
+    assert f"was not checked ({item['key']})" in screen and "it is lost" not in screen
+
+
+def test_archive_fails_no_host_that_has_nothing_to_archive(fleet: Fleet) -> None:
+    fleet.run("archive")
+    assert not fleet.vault_path.exists()
+
+    fleet.undeclare(fleet.add_archived())
+    fleet.unreachable.add("host0")
+    assert "was not checked" in fleet.run("archive").screen
+
+    fleet.vault_path.write_text("not a database")
+    assert "were not checked" in fleet.run("archive").screen
+    fleet.shared["keyops_vault"] = {"path": "{{ lookup('file', 'missing') }}"}
+    fleet.run("archive", keyops_strict=False)
+
+
+def test_a_key_whose_item_has_moved_with_it_is_not_lost(fleet: Fleet) -> None:
+    item = fleet.add_archived()
+    fleet.run("provision")
+    item["key"] = str(Path(item["key"]).rename(fleet.directory / "host0/moved.key"))
+    assert fleet.list_findings() == []
+    assert_silent(fleet)
+
+
+def test_old_keys_and_age_identities_belong_to_their_items(fleet: Fleet) -> None:
+    fleet.add_archived()
+    fleet.add_archived("sops", format="age", algorithm="x25519")
+    fleet.run("provision")
+    fleet.clock.advance(days=2)
+    assert fleet.run("rotate", keyops_rotate_before=times.format_time(fleet.clock.now())).changed
+    fleet.replace_agents()
+    assert "this run's keyops_keys" not in fleet.run("rotate").screen
+
+
+def test_an_unrecoverable_key_is_reported_until_it_is_archived_again(fleet: Fleet) -> None:
+    item = fleet.undeclare(fleet.add_archived())
+    fleet.replace_agents()
+    assert_warns(fleet, item, "today's agents cannot recover it")
+
+    fleet.items.append(item)
+    fleet.run("archive")
+    fleet.items.remove(item)
+    assert_silent(fleet)
+
+
+def test_a_key_that_is_beyond_recovery_is_reported_until_it_is_written_off(fleet: Fleet) -> None:
+    item = fleet.undeclare(fleet.add_archived())
+    (group,) = fleet.shared["keyops_recovery_groups"]
+    group["lost"] = [agent["name"] for agent in group["agents"]]
+    assert "today's agents cannot recover it" in fleet.run("rotate").screen
+
+    playbooks, text = fleet.read_advice(succeeds=False)
+    assert playbooks == set() and f"Add host0:{item['key']} to keyops_keys" in text and LINE in text
+    fleet.items.append(item)
+    assert fleet.read_advice(succeeds=False)[0] == {"archive"}
+    fleet.items.remove(item)
+
+    fleet.play(Run("agents", {"keyops_write_off": "host0", "keyops_reason": "not needed"}), **fleet.shared)
+    assert "cannot recover it" not in fleet.run("rotate").screen
+
+
+def test_a_due_crl_is_reported_until_the_key_is_declared(fleet: Fleet) -> None:
+    fleet.shared["keyops_audit_fail_at"] = "critical"  # the agents' certificates expire meanwhile
+    item = fleet.undeclare(fleet.add_member())
+    assert_silent(fleet)
+
+    fleet.clock.advance(days=12)
+    assert_warns(fleet, item, "the CRL of its CA")
+    fleet.clock.advance(days=23)
+    assert_warns(fleet, item, "its crl_file has a CRL that has expired")
+    assert fleet.list_findings() == [("KL063", "medium", item["key"])]
+    playbooks, text = fleet.read_advice()
+    assert playbooks == set() and item["key"] in text and LINE in text
+
+    fleet.items.append(item)
+    assert fleet.read_advice()[0] == {"rotate"}
+    assert_silent(fleet)
+    assert fleet.list_findings() == []
+
+
+def test_a_crl_that_a_declared_key_keeps_current_is_not_reported(fleet: Fleet) -> None:
+    fleet.add_tls("www")
+    item = fleet.add_member()
+    fleet.run("provision")
+    del item["crl_file"]
+    fleet.undeclare(item)
+    for _night in range(2):
+        fleet.clock.advance(days=10, hours=12)
+        assert_silent(fleet)
+
+
+def test_an_expired_certificate_is_a_finding_and_counts_in_the_totals(fleet: Fleet) -> None:
+    item = fleet.undeclare(fleet.add_tls(days=5, passphrase="a long secret"))
+    fleet.clock.advance(days=6)
+    assert fleet.list_findings() == [("KL062", "medium", item["key"])]
+    summary = fleet.audit()["summary"]
+    assert summary["expired_certificates"] == 1
+    playbooks, text = fleet.read_advice()
+    assert playbooks == set() and LINE in text
+    assert LINE in fleet.run("rotate").screen
+
+    Path(item["key"]).unlink()
+    assert fleet.audit()["summary"]["keys"] == summary["keys"] - 1
+    assert fleet.list_findings() == []
+    assert_silent(fleet)
+    assert LINE not in fleet.read_advice()[1]
+
+
+def test_status_advises_no_provisioning_for_a_missing_key_without_an_item(fleet: Fleet) -> None:
+    item = fleet.add_tls()
+    fleet.run("provision")
+    Path(item["key"]).unlink()
+    fleet.run("rotate", succeeds=False)
+    assert "lifecycle.provision" in fleet.run("status").screen
+
+    fleet.items.remove(item)
+    screen = fleet.run("status").screen
+    assert "lifecycle.provision" not in screen and "keyops_keys__ROLE" in screen
+
+
+@pytest.mark.parametrize("remedy", ["declare", "run its play"])
+def test_compromise_fails_for_a_crl_file_that_it_cannot_update(fleet: Fleet, remedy: str) -> None:
+    client = fleet.add_tls("client")
+    member = fleet.undeclare(fleet.add_member())
+    for _attempt in range(2):
+        outcome = fleet.steal(client, succeeds=False)
+        assert f"The crl_file of host0:{member['key']}" in outcome.screen.partition("Left to do")[2]
+        assert LINE in outcome.message
+
+    fleet.items.append(member)
+    if remedy == "run its play":
+        fleet.undeclare(member)
+    fleet.steal(client, succeeds=True)
+
+
+def test_compromise_fails_for_a_member_without_roots(fleet: Fleet) -> None:
+    client = fleet.add_tls("client")
+    fleet.add_member()
+    fleet.run("provision")
+    del fleet.shared["keyops_trusted_roots"]
+    assert "has no keyops_trusted_roots" in fleet.steal(client, succeeds=False).message
+
+
+def test_a_departure_fails_for_a_crl_file_that_it_cannot_update(fleet: Fleet) -> None:
+    fleet.add_tls("alice", key_owner="alice@example.com", names=["alice@example.com"])
+    fleet.undeclare(fleet.add_member())
+    outcome = fleet.run("compromise", False, keyops_departed_owner="alice@example.com", keyops_reason="resigned")
+    assert "The crl_file of host0" in outcome.message
+
+
+def test_compromise_ignores_a_crl_file_without_the_revoking_ca(fleet: Fleet) -> None:
+    other = fleet.declare("ca", "other", "ca", "self_signed")
+    client = fleet.declare("host0", "client", "tls_client", build_issuer(other, "ca"))
+    fleet.undeclare(fleet.add_member())
+    fleet.steal(client, succeeds=True)
