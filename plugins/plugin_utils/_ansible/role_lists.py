@@ -23,7 +23,14 @@ from . import ansible_internals, role_files, written_values
 from .variable_scope import VariableScope
 
 #: The playbooks use the inventory's values of these for all keys of a host.
-HOST_SETTINGS = ("keyops_vault", "keyops_recovery_groups", "keyops_state_dir", "keyops_policy")
+HOST_SETTINGS = (
+    "keyops_vault",
+    "keyops_recovery_groups",
+    "keyops_state_dir",
+    "keyops_policy",
+    "keyops_trusted_roots",
+    "keyops_crls",
+)
 #: By the option of an item, the variable that is its default.
 ITEM_DEFAULTS = {"issuer": "keyops_issuer", "key_owner": "keyops_key_owner"}
 

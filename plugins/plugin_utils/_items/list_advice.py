@@ -6,4 +6,5 @@
 
 from __future__ import annotations
 
-DECLARE_ROLE = "If a role declares it, add this line to the host's inventory variables: keyops_keys__ROLE: {role: ROLE}"
+ROLE_LINE = "keyops_keys__ROLE: {role: ROLE}"
+DECLARE_ROLE = f"If a role declares it, add this line to the host's inventory variables: {ROLE_LINE}"

@@ -25,6 +25,7 @@ from ...module_utils._protocol.common import TaskResult
 from .._ansible import stray_secrets, variable_names
 from .._ansible.wrapper_variables import VarsFile
 from .._items import declarations, typed
+from .._items.list_advice import ROLE_LINE
 from . import hidden_lists
 
 UNARCHIVED_ADVICE = (
@@ -130,6 +131,8 @@ def require_variables(names: Sequence[str], hosts: Iterable[Host], is_partial: b
         f"No host has {' and '.join(names)}. Define {'them' if len(names) > 1 else 'it'} in the inventory, or in its "
         "group_vars or host_vars; a collection's playbook does not read those of your playbook directory."
     )
+    if variable_names.KEYS in names:
+        missing += f" For the keys of a role, add the line {ROLE_LINE}."
     if is_partial and not unknown:
         return [f"This playbook has no work within the limit. {missing}"]
     mistyped = [variable_names.describe_unknown(name, _join_first_names(on)) for name, on in unknown.items()]

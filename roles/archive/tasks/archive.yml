@@ -7,12 +7,13 @@
     keys: "{{ __keyops_to_archive }}"
     predecessors: true
     other_keys: "{{ __keyops_keys | keyops.lifecycle.key_locations if __keyops_to_archive else [] }}"
-    key_owner: "{{ keyops_key_owner }}"
-    recovery_groups: "{{ keyops_recovery_groups }}"
+    # A host with nothing to archive needs no valid owner, groups or policy.
+    key_owner: "{{ keyops_key_owner if __keyops_to_archive else inventory_hostname }}"
+    recovery_groups: "{{ lookup('ansible.builtin.vars', 'keyops_recovery_groups') if __keyops_to_archive else [] }}"
     minimum_threshold: "{{ keyops_minimum_threshold }}"
     on_refusal: "{{ keyops_on_refusal }}"
     vault: "{{ lookup('keyops.lifecycle.vault', 'archiver') }}"
-    policy: "{{ keyops_policy | default(omit) }}"
+    policy: "{{ keyops_policy | default(omit) if __keyops_to_archive else omit }}"
     state_dir: "{{ keyops_state_dir | default(omit) }}"
     _registers_declared: true
     _standalone: "{{ __keyops_standalone | default(omit) }}"
@@ -25,6 +26,4 @@
           if __keyops_delivered_keys is defined and __keyops_keys | selectattr('key', 'undefined') | list == [] else __keyops_keys or [])
          | keyops.lifecycle.key_options('key_archive') }}
   # Without a key to archive, the task only warns of the keys that the vault knows and the list lacks.
-  when: >-
-    __keyops_to_archive | length > 0
-    or ((__keyops_keys or []) | length > 0 and lookup('keyops.lifecycle.vault', 'archiver', default=none, errors='ignore') is mapping)
+  when: __keyops_to_archive | length > 0 or lookup('keyops.lifecycle.vault', 'archiver', default=none, errors='ignore') is mapping

@@ -143,6 +143,7 @@ def test_a_host_without_items_is_checked_but_need_not_answer(fleet: Fleet) -> No
     fleet.items.clear()
     Path(item["key"]).unlink()
     assert "it is lost" in fleet.run("rotate").screen
+    assert "it is lost" in fleet.run("archive").screen
     assert fleet.list_findings() == [("KL061", "medium", item["key"])]
 
     fleet.unreachable.add("host0")
@@ -157,6 +158,8 @@ def test_archive_fails_no_host_that_has_nothing_to_archive(fleet: Fleet) -> None
     fleet.undeclare(fleet.add_archived())
     fleet.unreachable.add("host0")
     assert "was not checked" in fleet.run("archive").screen
+    fleet.hosts["host0"]["keyops_recovery_groups"] = "{{ lookup('file', 'missing') }}"
+    fleet.run("archive", keyops_strict=False)
 
     fleet.vault_path.write_text("not a database")
     assert "were not checked" in fleet.run("archive").screen

@@ -259,6 +259,7 @@ def test_the_own_call_may_pass_a_part_of_its_list_with_other_secrets(project):
         ({"keyops_vault": {"path": "/other.db"}}, "keyops_vault: this call has another value"),
         ({"keyops_recovery_groups": [{"name": "other"}]}, "keyops_recovery_groups: this call has another value"),
         ({"keyops_state_dir": "/other"}, "keyops_state_dir: this call has another value"),
+        ({"keyops_trusted_roots": ["/root.pem"]}, "keyops_trusted_roots: this call has another value"),
         ({"keyops_policy": "default"}, "keyops_policy: this call has another value"),
     ],
 )
