@@ -110,11 +110,14 @@ def read_all(templar: Any, variables: Mapping[str, Any]) -> Mapping[str, Any]:
     if not (list_key_lists(variables) and is_set_by_caller(variables)):
         return join(templar, collect(templar, variables))
 
-    inventory_list = ansible_internals.read_inventory_variables(variables).get(KEYS)
-    joined = join(templar, collect(templar, {**variables, KEYS: inventory_list}))
+    inventory = ansible_internals.read_inventory_variables(variables)
+    joined = join(templar, collect(templar, {**variables, KEYS: inventory.get(KEYS)}))
+    # The caller's issuer and key owner apply only to its own list.
+    defaults = _list_overridden_defaults(inventory, variables)
+    listed = {path: _add_defaults(item, defaults) for path, item in index(VariableScope(templar, joined)).items()}
     own_scope = VariableScope(templar, fact_names.mark(templar, variables))
     # Each item keeps its position, by which the tasks of other hosts find its secrets.
-    items = index(VariableScope(templar, joined)) | index(own_scope)
+    items = listed | index(own_scope)
     return {**joined, KEYS: list(items.values())}
 
 
@@ -252,7 +255,20 @@ def _adapt_item(item: Item, role: RoleList) -> Item:
     """Return a role's item with the role's name and defaults."""
     if not isinstance(item, Mapping):
         return item
-    defaults = dict(role.item_defaults)
+    return {**_add_defaults(item, role.item_defaults), declarations.ROLE: role.name}
+
+
+def _add_defaults(item: Mapping[str, object], defaults: Mapping[str, object]) -> Mapping[str, object]:
+    applicable = dict(defaults)
     if not declarations.may_have_request(item):  # only such an item may name an issuer
-        defaults.pop("issuer", None)
-    return {**defaults, **item, declarations.ROLE: role.name}
+        applicable.pop("issuer", None)
+    return {**applicable, **item}
+
+
+def _list_overridden_defaults(inventory: Mapping[str, object], variables: Mapping[str, object]) -> dict[str, object]:
+    """Return, by the option of an item, each default of the inventory for which a task has another value."""
+    return {
+        option: inventory[variable]
+        for option, variable in role_lists.ITEM_DEFAULTS.items()
+        if variable in inventory and not written_values.are_alike(inventory[variable], variables.get(variable))
+    }

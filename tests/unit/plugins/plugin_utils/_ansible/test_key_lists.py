@@ -87,6 +87,18 @@ def test_lists_are_joined_in_the_order_of_their_names(project):
     assert [item.get("_role") for item in items] == [None, None, "shop", "shop"]
 
 
+def test_a_callers_issuer_does_not_hide_that_of_the_other_lists(project):
+    www = {"key": "/etc/www.key", "purpose": "tls_server", "names": ["www.example.com"]}
+    project.hosts["web1"].update(keyops_keys=[www], keyops_issuer="common")
+    run = Run(project)
+    variables = run.read_variables(keyops_keys=[{**www, "key": "/etc/wiki.key"}], keyops_issuer="own")
+
+    items = key_lists.evaluate_all(run.templar, variables)
+
+    issuers = {item["key"]: item.get("issuer") for item in items}
+    assert issuers == {www["key"]: "common", TLS["key"]: "common", ORDERS["key"]: None, "/etc/wiki.key": None}
+
+
 def test_a_host_without_further_lists_keeps_its_variables(project):
     project.hosts["web1"] = {"keyops_keys": [WWW]}
     run = Run(project)
