@@ -212,4 +212,6 @@ def test_several_roles_share_the_fact_of_recipients_and_are_warned_of_a_common_k
     text = project.play("shop", "wiki", post_tasks=[show]).require_success()
 
     assert "FACT shop.txt wiki.txt" in text
-    assert f"the roles shop and wiki declare {project.keys}/host.key differently" in text
+    # ansible-core 2.16 wraps a warning, also within a path.
+    warning = f"the roles shop and wiki declare {project.keys}/host.key differently"
+    assert warning.replace(" ", "") in text.replace(" ", "")
