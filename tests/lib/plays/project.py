@@ -18,6 +18,9 @@ from cryptography import x509
 
 from plays.local_play import CHECKOUT
 
+#: Python's sleep fails under libfaketime 0.9.10.
+_SLEEP = "import select, time; time.sleep = lambda seconds: select.select([], [], [], seconds) and None"
+
 
 @dataclass(frozen=True)
 class Result:
@@ -38,7 +41,10 @@ class Result:
 
 
 class Project:
-    """The files of a team. ``hosts`` and ``variables`` are written to the inventory before each run."""
+    """The files of a team. ``hosts`` and ``variables`` are written to the inventory before each run.
+
+    ``environment`` has the runs' further environment variables, and ``days_later`` moves their clock.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -46,6 +52,8 @@ class Project:
         self.keys.mkdir(mode=0o700)
         self.hosts: dict[str, dict] = {"web1": {}}
         self.groups: dict[str, dict] = {}
+        self.environment: dict[str, str] = {}
+        self.days_later = 0
         self.variables: dict[str, object] = {
             "ansible_connection": "local",
             "ansible_python_interpreter": sys.executable,
@@ -87,8 +95,10 @@ class Project:
     def _run(self, *arguments: str) -> Result:
         self.write_inventory()
         environment = {**os.environ, "ANSIBLE_NOCOLOR": "1"}
-        state = f"XDG_STATE_HOME={self.directory}/controller"
-        command = [str(CHECKOUT / "tests/tools/with-env"), "env", state, "ansible-playbook", "-i", "inventory"]
+        own = {"XDG_STATE_HOME": f"{self.directory}/controller", **self.environment}
+        settings = [f"{name}={value}" for name, value in own.items()]
+        launcher = [str(CHECKOUT / "tests/tools/with-env"), "env", *settings, *self._prepare_clock()]
+        command = [*launcher, "ansible-playbook", "-i", "inventory"]
         process = subprocess.run(
             [*command, *arguments],
             cwd=self.directory,
@@ -100,6 +110,14 @@ class Project:
             check=False,
         )
         return Result(process.returncode, re.sub(r"\s+", " ", process.stdout))
+
+    def _prepare_clock(self) -> list[str]:
+        """Return the arguments of ``env`` that run a command ``days_later``."""
+        if not self.days_later:
+            return []
+        (self.directory / "sitecustomize.py").write_text(_SLEEP)
+        settings = [f"PYTHONPATH={self.directory}", "NO_FAKE_STAT=1", "KEYOPS_PRELOAD="]
+        return [*settings, "faketime", "--exclude-monotonic", "-f", f"+{self.days_later}d"]
 
 
 def read_certificate(path: Path) -> x509.Certificate:
