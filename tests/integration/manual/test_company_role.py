@@ -24,12 +24,15 @@ ROOT = Path(__file__).parents[3]
 
 
 @pytest.mark.full
-def test_the_scenario(tmp_path: Path) -> None:
+@pytest.mark.parametrize("has_line", [True, False], ids=["as-written", "keys-in-vars"])
+def test_the_scenario(tmp_path: Path, has_line: bool) -> None:
     role, scenario = tmp_path / "company.mail", tmp_path / "scenario"
     files = re.findall(r"`([\w/]+\.yml)`[^`]*:\n\n```yaml\n(.*?)```", _page(), re.DOTALL)
     for name, content in files:
         (role / name).parent.mkdir(parents=True, exist_ok=True)
         (role / name).write_text(content)
+    if not has_line:
+        _move_keys_to_vars(role)
     own = [line for name, content in files if name.startswith("molecule/") for line in content.splitlines()]
     assert 0 < len(own) <= 40
     environment = {"ANSIBLE_HOME": str(tmp_path / "ansible"), "MOLECULE_EPHEMERAL_DIRECTORY": str(scenario)}
@@ -84,6 +87,23 @@ def test_no_agent_approves_by_itself_elsewhere(tmp_path: Path) -> None:
 
 def _page() -> str:
     return (ROOT / "docs/how-to/test-a-role.md").read_text()
+
+
+def _move_keys_to_vars(role: Path) -> None:
+    """Turn the page's files into those of release 1.5.0, whose inventory does not name the role."""
+    (role / "defaults").rename(role / "vars")
+    edits = [
+        ("vars/main.yml", "mail_keyops_keys:", "keyops_keys:"),
+        ("tasks/main.yml", '  vars:\n    keyops_keys: "{{ mail_keyops_keys }}"\n', ""),
+        ("molecule/default/molecule.yml", "        keyops_keys__mail: {role: company.mail}\n", ""),
+        ("molecule/default/verify.yml", "  roles:", "  vars_files: ../../vars/main.yml\n  roles:"),
+        ("molecule/default/verify.yml", "{{ mail_dir }}/{{ item }}", "{{ item.key }}"),
+        ("molecule/default/verify.yml", "[mail.key, sales.key]", '"{{ keyops_keys }}"'),
+    ]
+    for name, old, new in edits:
+        text = (role / name).read_text()
+        assert old in text
+        (role / name).write_text(text.replace(old, new))
 
 
 def _refusing_tasks(folder: Path, hosts: dict[str, dict]) -> dict[str, str]:

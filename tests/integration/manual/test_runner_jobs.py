@@ -36,8 +36,10 @@ def test_jobs_without_state_manage_a_changing_fleet(tmp_path: Path) -> None:
         workflow = Workflow(team)
         snapshot = tmp_path / "vault.snapshot"
 
+        workflow.deploy()
         provisioned = workflow.run("provision")
         assert (provisioned["outcome"], provisioned["failed_keys"]) == ("done", [])
+        first_head = workflow.run("status")["log_head"]
         original_key = team.read_public_key(_ARCHIVED_KEY)
         openbao_snapshot.bao(team.cluster, "operator", "raft", "snapshot", "save", str(snapshot))
 
@@ -46,7 +48,7 @@ def test_jobs_without_state_manage_a_changing_fleet(tmp_path: Path) -> None:
         assert team.read_public_key(_ARCHIVED_KEY) == original_key
 
         head = _rotate_tls_key(team, workflow)
-        assert head["number"] > provisioned["log_head"]["number"]
+        assert head["number"] > first_head["number"]
         assert workflow.run("audit", keyops_expected_heads=[head])["outcome"] == "done"
         assert workflow.run("status", keyops_expected_heads=[head])["outcome"] == "done"
 
@@ -54,7 +56,7 @@ def test_jobs_without_state_manage_a_changing_fleet(tmp_path: Path) -> None:
 
         _restore_vault(team, snapshot)
         restored = workflow.run("status", exit_code=2, keyops_expected_heads=[head])
-        assert (restored["outcome"], restored["log_head"]) == ("failed", provisioned["log_head"])
+        assert (restored["outcome"], restored["log_head"]) == ("failed", first_head)
         assert "VaultRolledBack" in [row["error_class"] for row in restored["failed_keys"]]
 
 
@@ -78,6 +80,9 @@ def _rebuild_host(team: Team, workflow: Workflow) -> None:
     (lost,) = provisioned["failed_keys"]
     assert (lost["host"], lost["key"], lost["error_class"]) == ("web1", str(team.hosts / _ARCHIVED_KEY), "KeyLost")
     assert "keyops.lifecycle.request" in lost["remedy"]
+
+    workflow.deploy(exit_code=2)
+    assert (team.hosts / _TLS_KEY).exists()
     assert not (team.hosts / _ARCHIVED_KEY).exists()
 
 
@@ -124,11 +129,12 @@ def _replace_host_under_new_name(team: Team, workflow: Workflow) -> None:
     _erase_disk(team)
     hosts = team.repository / "inventory/hosts.yml"
     hosts.write_text(hosts.read_text().replace("web1:", "web2:"))
-    keys = team.repository / "inventory/group_vars/web.yml"
+    keys = team.repository / "roles/website/defaults/main.yml"
     keys.write_text(keys.read_text().replace("usage: key_agreement", "usage: key_agreement\n    key_owner: web1"))
+    workflow.commit()
     workflow.import_inventory()
 
-    assert workflow.run("provision")["outcome"] == "done"
+    workflow.deploy()
     audited = workflow.run("audit", exit_code=2, keyops_audit_fail_at="medium")
     (former,) = [row for row in audited["failed_keys"] if row["error_class"] == "KL056"]
     assert (former["host"], former["key"]) == ("web2", str(team.hosts / _ARCHIVED_KEY))

@@ -17,7 +17,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from manual.team_example import Team
+from manual.team_example import GIT, Team
 
 
 class Workflow:
@@ -30,6 +30,10 @@ class Workflow:
         self._importer = team.open_shell("importer")
         self.import_inventory()
 
+    def commit(self) -> None:
+        """Commit the repository's changes, so that the next job's checkout has them."""
+        self._importer.run(f"{GIT} -C {self._team.repository} commit --quiet --all --message=Change")
+
     def import_inventory(self) -> None:
         """Copy the repository's hosts and variables, as an inventory source of AWX does."""
         self._importer.run(f"cd {self._team.repository}")
@@ -37,6 +41,16 @@ class Workflow:
 
     def run(self, playbook: str, *, exit_code: int = 0, logins: str = "ci.env", **variables: object) -> dict:
         """Run one of the collection's playbooks, check its exit code, and return the artifact ``keyops_result``."""
+        self._run_job(f"keyops.lifecycle.{playbook}", exit_code, logins, variables)
+        result = self._artifacts["keyops_result"]
+        assert result["playbook"] == playbook
+        return result
+
+    def deploy(self, exit_code: int = 0) -> None:
+        """Run the team's own playbook, whose role creates its keys, and check the exit code."""
+        self._run_job("site.yml", exit_code, "ci.env", {})
+
+    def _run_job(self, playbook: str, exit_code: int, logins: str, variables: dict) -> None:
         directory = Path(tempfile.mkdtemp(prefix=f"job-{playbook}-", dir=self._team.directory))
         self._write_inputs(directory, playbook, variables)
         credentials = self._read_credentials(logins)
@@ -58,16 +72,12 @@ class Workflow:
         assert [name for name, secret in credentials.items() if secret in encoded] == []
         shutil.rmtree(directory)
 
-        result = self._artifacts["keyops_result"]
-        assert result["playbook"] == playbook
-        return result
-
     def _write_inputs(self, directory: Path, playbook: str, variables: dict) -> None:
         """Fill the runner's private data directory."""
         for name in ("env", "home", "inventory"):
             (directory / name).mkdir()
         subprocess.run(["git", "clone", "--quiet", self._team.repository, directory / "project"], check=True)
-        (directory / "project/job.yml").write_text(f"- import_playbook: keyops.lifecycle.{playbook}\n")
+        (directory / "project/job.yml").write_text(f"- import_playbook: {playbook}\n")
         (directory / "env/extravars").write_text(json.dumps({**self._artifacts, **variables}))
 
         script = directory / "inventory/hosts"

@@ -21,12 +21,12 @@ from plays import story
 pytestmark = pytest.mark.system
 
 CHECKOUT = Path(__file__).resolve().parents[3]
-#: A file in group_vars, its text, the replacement, and a part of the message.
+#: A file in group_vars or the role website, its text, the replacement, and a part of the message.
 MISTAKES = [
     ("all", "threshold: 2", "threshold: 4", "threshold"),
     ("all", "key_dir:", "keyops_polcy: default\nkey_dir:", "did you mean keyops_policy"),
-    ("web", "usage: key_agreement", "usage: key_transport", "cannot have the usage"),
-    ("web", "[serverAuth]", "[serverAuht]", "serverAuht"),
+    ("website", "usage: key_agreement", "usage: key_transport", "cannot have the usage"),
+    ("website", "[serverAuth]", "[serverAuht]", "serverAuht"),
     ("web", "{role: tls", "{rol: tls", "did you mean role"),
     ("stations", "usage: signature", "usgae: signature", "unsupported option usgae"),
     ("stations", "card_module:", "keyops_policy: {all_usages: {algorithms: [ec-p256]}}\ncard_module:", "rsa-2048"),
@@ -44,8 +44,9 @@ def repository(tmp_path: Path) -> Path:
     return copy
 
 
-def edit(repository: Path, group: str, old: str, new: str) -> None:
-    path = repository / f"inventory/group_vars/{group}.yml"
+def edit(repository: Path, name: str, old: str, new: str) -> None:
+    """Replace a text in the variables of a group, or in the defaults of the role website."""
+    path = repository / ("roles/website/defaults/main.yml" if name == "website" else f"inventory/group_vars/{name}.yml")
     assert old in path.read_text()
     path.write_text(path.read_text().replace(old, new, 1))
 
@@ -94,7 +95,7 @@ more_keys:
   - {{key: /f.key, state: absent, certificates: /f.pem, request: {{path: /f.csr}}}}
 """
     edit(repository, "all", "key_dir:", f"{variables}key_dir:")
-    edit(repository, "web", "keyops_keys:", 'keyops_keys: "{{ own_keys + more_keys }}"\nown_keys:')
+    edit(repository, "website", "website_keyops_keys:", 'website_keyops_keys: "{{ own_keys + more_keys }}"\nown_keys:')
     mistakes, unchecked = validate(repository)
     assert mistakes == []
     assert not trace.exists()

@@ -2,6 +2,8 @@
 - name: Generate, archive and certify the keys
   ansible.builtin.include_role:
     name: keyops.lifecycle.provision
+  vars:
+    keyops_keys: "{{ website_keyops_keys }}"
 
 - name: Configure the site
   ansible.builtin.template:

@@ -1,0 +1,10 @@
+---
+- name: Set up the website with a throwaway vault and CA
+  hosts: all
+  gather_facts: false
+  roles:
+    - keyops.lifecycle.testing
+  tasks:
+    - name: Run the role under test
+      ansible.builtin.include_role:
+        name: website
