@@ -70,23 +70,27 @@ def explain_kept_names(host: str, item: Declaration) -> str:
     """Return the warning for a certificate that keeps other names than the role's list has."""
     return escape_controls(
         f"{host}: {item.key}: its certificate keeps other names than the inventory yields for the role {item.role}. "
-        "Only that role's own call changes them, so run the play with that role"
+        f"Only that role's own call changes them. {_offer_own_call(item)}"
     )
 
 
 def explain_missing(host: str, item: Declaration, missing: str) -> str:
     """Return the warning for a key or a certificate that the role has yet to create."""
     return escape_controls(
-        f"{host}: {item.key}: the role {item.role} has not created its {missing} yet. Run the play with that role, "
+        f"{host}: {item.key}: the role {item.role} has not created its {missing} yet. {_offer_own_call(item)}, "
         "which must pass its list to the role provision as keyops_keys"
     )
 
 
 def explain_unverified(item: Declaration) -> CertificateRefused:
     """Return the refusal to certify either the inventory's names or those of a certificate of unknown origin."""
-    remedy = offer("Run the play with that role", "correct")
+    remedy = _offer_own_call(item)
     return CertificateRefused(
         f"{item.key}: its certificate has other names than the inventory yields for the role {item.role}, and neither "
         f"its issuer nor keyops_trusted_roots vouches for that certificate. {remedy}. If that does not replace the "
         "certificate, remove the certificate and repeat both runs"
     )
+
+
+def _offer_own_call(item: Declaration) -> str:
+    return offer(f"Run the play with the role {item.role}", "run_role", role=str(item.role))

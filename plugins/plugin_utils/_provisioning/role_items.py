@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find the items that provisioning must leave to the own call of their role, and warn of each.
+"""Find the items that provisioning must leave to the own call of their role.
 
 Only that call creates an item's first key or certificate, because the key's account may not exist before, and only that
 call changes the certificate's names (role_names.py). A lost key is not skipped, so that it is reported as lost.
@@ -28,12 +28,12 @@ def find_skipped(
     params: Options,
     declared: Sequence[Declaration],
     expected: Mapping[str, str] | None,
-) -> list[str]:
-    """Return the keys of the items to skip. A host with items of roles is called once for this."""
+) -> dict[str, str]:
+    """Return, by the key of each item to skip, the warning. A host with items of roles is called once for this."""
     generated = {item["key"]: item for item in params["generate"] if item["state"] == "present"}
     items = [item for item in declared if item.role and item.key in generated]
     if not items:
-        return []
+        return {}
     csrs = {item["key"]: item for item in params["request"]}
     keys = {item.key for item in items}
     orders = {str(item["key"]): item for item in params["certify"] if item["key"] in keys}
@@ -48,7 +48,7 @@ def find_skipped(
         expected = {}
     archived = lost_keys.find_expected_keys(host.vault, host.name, list(paths), expected).in_task
 
-    skipped = []
+    skipped = {}
     for item in items:
         is_missing = bool(paths[item.key]) and paths[item.key] not in existing
         if is_missing and item.key in archived and generated[item.key]["lost"] != "replace":
@@ -62,8 +62,7 @@ def find_skipped(
         else:
             warning = role_names.explain_missing(host.name, item, "certificate") if row else None
         if warning:
-            host.warn(warning)
-            skipped.append(item.key)
+            skipped[item.key] = warning
     return skipped
 
 

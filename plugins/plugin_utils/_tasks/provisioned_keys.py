@@ -94,7 +94,8 @@ def _run_for_keys(
     owned = declared_owners.read(task.host, declared, task.params["key_owner"])
     task = _skip_departed(task, owned)  # 1
     host = task.describe_host(connection)
-    task = _without_keys(task, role_items.find_skipped(host, connection, task.params, declared, task.expected))
+    left_to_roles = role_items.find_skipped(host, connection, task.params, declared, task.expected)
+    task = _without_keys(task, list(left_to_roles))
     provisioned = first_pass.provision(_build_job(task, connection, cas))  # 2
     outcome = provisioned.outcome
     if not task.check_mode:
@@ -103,7 +104,7 @@ def _run_for_keys(
         ca_order.assign_rounds(outcome.waiting, task.params["certify"], cas)
 
     result = pass_results.build_result(outcome)
-    result = add_warnings(result, dict.fromkeys(connection.warnings))
+    result = add_warnings(result, [*left_to_roles.values(), *dict.fromkeys(connection.warnings)])
     values = ProvisionedValues()
     changes = outcome.archived.has_only_new_certificates if outcome.archived else {}
     if declared and any(changes.values()):

@@ -36,6 +36,10 @@ HISTORIES = {
         fleet remote_ca=yes
         steal_key key=key1 revoke_first=yes
     """,
+    "a role's key is replaced before the role has applied its new name": """
+        fleet role=signing
+        change_role_names host=host1 item=www then=rotate_all call_role=yes
+    """,
 }
 LONG_HISTORIES = {
     "a person loses a device": """
@@ -104,6 +108,8 @@ def test_a_service_that_the_rotation_leaves_down_stops_later_batches():
 
 def play_briefly(site, run):
     outcome = real_ansible.play(site, run)
+    if site.key_lists and run.calls_roles:
+        return outcome  # the team's playbook has tasks of its own
     if outcome.succeeded and run.playbook in MAX_LINES and "host" not in site.shared["keyops_issuer"]["authority"]:
         before_recap = outcome.output.partition("\nPLAY RECAP")[0]
         assert before_recap.count("\n") <= MAX_LINES[run.playbook], outcome.output

@@ -16,6 +16,7 @@ from unittest import mock
 
 from issuers.new_fleet import NewFleet, build_issuer
 from simulation.player import playbooks
+from simulation.player.host_variables import HostVariables
 from simulation.player.runs import Outcome, Run, Site
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
@@ -78,7 +79,7 @@ class CountedFleet(NewFleet):
         sizes: list[int] = []
         with contextlib.ExitStack() as patches:
             patches.enter_context(mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.directory / "controller")))
-            patches.enter_context(_watch(playbooks._HostVariables, "raw_get", lambda host, _raw: reads.update([host])))
+            patches.enter_context(_watch(HostVariables, "raw_get", lambda host, _raw: reads.update([host])))
             patches.enter_context(_watch(SqliteVault, "_list", lambda _prefix, listed: sizes.append(len(listed))))
             for name in ("_create", "_exists", "_read", "_destroy"):
                 patches.enter_context(_watch(SqliteVault, name, lambda paths, _result: sizes.append(len(paths))))

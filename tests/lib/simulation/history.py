@@ -100,6 +100,7 @@ def prepare(simulation: Simulation, start: starts.Start, chance: random.Random, 
     """Draw a fleet, and take the steps of a start. Raise ValueError if one of them is not applicable."""
     simulation.counts[f"start: {start.name}"] += 1
     take_step(simulation, "fleet", Choices(chance, omitted=start.omitted_fleet_choices), result)
+    simulation.counts["start: a role declares keys"] += simulation.world.key_layout is not None
     for line in start.commands:
         command = Command.parse(line)
         obstacle = take_step(simulation, command.step, Choices(given=command.arguments), result)

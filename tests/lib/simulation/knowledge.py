@@ -112,7 +112,7 @@ def _record_token_users(step: Transition) -> None:
             told.token_keys.pop((host.name, name), None)
             continue
         step.ledger.token_users.setdefault((host.token, name), set()).add(host.name)
-        if key and step.is_success_of("provision"):
+        if key and step.is_success_of("provision") and not step.is_skipped(item):
             told.token_keys[host.name, name] = key.key_id
     reported = step.run.variables.get("keyops_compromised_host")
     if reported and step.after.vault.is_out_of_service(reported):

@@ -10,13 +10,22 @@ from pathlib import Path
 
 from simulation import pki, token_reader
 from simulation.clock import Clock
-from simulation.hosts import TOKEN_KEYS, Host
+from simulation.hosts import TOKEN_KEYS, Host, is_for_decryption
 from simulation.mesh import Mesh
 from simulation.people import Office
+from simulation.player.project import INVENTORY_LIST, NAMED_LIST, ROLE_LIST
 from simulation.player.runs import Site
 from simulation.policy import Policy
 from simulation.staff import STATION, Staff
 from simulation.tokens import Token
+
+#: By name, the list that has the signing keys, and the list that has the decryption keys.
+KEY_LAYOUTS = {
+    "all": (ROLE_LIST, ROLE_LIST),
+    "signing": (ROLE_LIST, NAMED_LIST),
+    "signing_only": (ROLE_LIST, INVENTORY_LIST),
+    "decryption": (NAMED_LIST, ROLE_LIST),
+}
 
 
 class World:
@@ -35,6 +44,7 @@ class World:
         shared_token: The network HSM, if the fleet has one.
         mesh: The private CA that the inventory declares and its members, if there is one.
         staff: The people whose keys a station generates, if there is one.
+        key_layout: A value of ``KEY_LAYOUTS``, or None if all items are in ``keyops_keys``.
     """
 
     def __init__(self, directory: Path, clock: Clock) -> None:
@@ -51,6 +61,7 @@ class World:
         self.shared_token: Token | None = None
         self.mesh: Mesh | None = None
         self.staff: Staff | None = None
+        self.key_layout: tuple[str, str] | None = None
         self.is_post_quantum = False
         self.policy = Policy()
         self.office = Office(directory / "people", directory / "vault/letters", self.authority)
@@ -127,6 +138,21 @@ class World:
         """Return the host of this name in the inventory."""
         return next((host for host in self.list_all_hosts() if host.name == name), None)
 
+    def choose_list(self, item: dict) -> str:
+        """Return the variable whose list has an item."""
+        signing, decryption = self.key_layout or (INVENTORY_LIST, INVENTORY_LIST)
+        return decryption if is_for_decryption(item) else signing
+
+    def is_declared_by_role(self, item: dict) -> bool:
+        """Return whether an item is in the list of the team's role."""
+        return self.choose_list(item) == ROLE_LIST
+
+    def _choose_lists(self) -> dict[str, list[str]]:
+        if not self.key_layout:
+            return {}
+        hosts = {**{host.name: host for host in self.list_all_hosts()}, **self.stale_entries}
+        return {name: [self.choose_list(item) for item in host.items.values()] for name, host in hosts.items()}
+
     def build_environment(self) -> dict[str, str]:
         """Return the environment variables of the operators' shell."""
         return {"XDG_STATE_HOME": str(self.directory / "controllers" / self.controller)}
@@ -172,4 +198,5 @@ class World:
             token_environments=environments,
             token_libraries=libraries,
             use_clock_of=self.clock.use_machine,
+            key_lists=self._choose_lists(),
         )

@@ -29,6 +29,7 @@ from simulation.checks import (
     policy,
     post_quantum,
     remedies,
+    roles,
     secrets,
     serving,
     shared_hsm,
@@ -125,6 +126,8 @@ ALL = (
     people_cas.check_members_reject_revoked_people,
     mesh.check_trust_files,
     mesh.check_offline_root_is_not_missed,
+    roles.check_other_runs_keep_the_names,
+    roles.check_own_call_applies_the_names,
     remedies.check_each_failure_has_a_remedy,
 )
 #: A controller with a wrong clock cannot know what is due, and so cannot keep these. clocks.py has what it must keep.

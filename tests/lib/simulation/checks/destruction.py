@@ -64,7 +64,7 @@ def _list_items(step: Transition, copy: Copy) -> list[dict]:
     """Return the run's items of which a copy is the key, the successor or a predecessor."""
     if copy.host not in step.world.list_all_hosts() or step.run.limit not in (None, copy.host.name):
         return []
-    items = step.run.variables.get("keyops_keys", copy.host.items.values())
+    items = [*copy.host.items.values(), *step.run.variables.get("keyops_keys", ())]
     return [item for item in items if locations.belongs_to(copy.path, item)]
 
 

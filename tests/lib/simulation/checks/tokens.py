@@ -140,7 +140,7 @@ def check_success_means_in_order(step: Transition) -> Iterator[str]:
     for host, name, item in list_token_items(step.list_hosts()):
         subject = f"{name} on {host.name}"
         in_use = list_keys_in_use(step.after, host, name)
-        if host.is_out_of_service or (not in_use and step.run.playbook == "rotate"):
+        if host.is_out_of_service or (not in_use and step.run.playbook == "rotate") or step.is_skipped(item):
             continue
         if item.get("state") == "absent":
             may_stay = host.token.is_shared or "stays on the token" in step.outcome.screen
@@ -216,6 +216,8 @@ def check_certificates_on_tokens(step: Transition) -> Iterator[str]:
     for host, name, item in list_token_items(step.list_hosts()):
         in_use = list_keys_in_use(step.after, host, name)
         if host.is_out_of_service or item.get("state") == "absent" or not in_use or "certificate" not in item:
+            continue
+        if step.is_skipped(item):
             continue
         is_renewed = step.before.files.get(item["certificate"]) != step.after.files.get(item["certificate"])
         is_wanted = item.get("certificate_on_token") and (is_renewed or step.run.playbook == "provision")

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -16,6 +17,8 @@ from simulation.hosts import TOKEN_KEYS, Host
 from simulation.ledger import Key, Ledger, Rollback, State
 from simulation.player.runs import Outcome, Run
 from simulation.world import World
+
+_LEFT_TO_ROLE = "{key}: (the role \\S+ has not created its|its certificate keeps other names)"
 
 
 class Broken(AssertionError):
@@ -56,7 +59,9 @@ class Transition:
         return is_real and self.outcome.succeeded and self.run.playbook in playbooks
 
     def is_skipped(self, item: dict) -> bool:
-        """Return whether the run has told the operator that it skips an item, whose owner has left."""
+        """Return whether the run has told the operator that it skips an item: its owner has left, or it is a role's."""
+        if self.run.skips_roles and re.search(_LEFT_TO_ROLE.format(key=re.escape(item["key"])), self.outcome.screen):
+            return True
         return f"{item['key']} is skipped, because {item.get('key_owner')} has left" in self.outcome.screen
 
     def is_current(self, state: State) -> bool:

@@ -10,21 +10,22 @@ import contextlib
 import functools
 import json
 import tempfile
-from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from unittest import mock
 
 import jinja2
-import yaml
 from ansible import constants
 from ansible.errors import AnsibleFilterError, AnsibleLookupError
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import run_logins
-from simulation.player import modules
+from simulation.player import modules, project
+from simulation.player.host_variables import HostVariables, load_yaml
 from simulation.player.runs import Outcome, Run, Site
-from simulation.player.templating import COLLECTION, Variables, mark_templates, match_hosts
+from simulation.player.templating import COLLECTION, Variables, match_hosts
 
+_PLAYBOOKS = COLLECTION / "playbooks"
+_PREFIX = "keyops.lifecycle."
 _KEYWORDS = {
     *("name", "vars", "when", "loop", "loop_control", "register", "failed_when", "changed_when", "check_mode"),
     *("run_once", "delegate_to", "ignore_errors", "ignore_unreachable", "become", "diff", "tags", "rescue", "always"),
@@ -34,7 +35,8 @@ _INCLUDES = {f"ansible.builtin.{name}" for name in ("include_tasks", "import_tas
 
 
 def play(site: Site, run: Run) -> Outcome:
-    """Run a playbook of the collection."""
+    """Run a playbook of the collection, or the team's."""
+    site, own_playbook = project.write(site, run)
     player = _Player(site, run)
     with (
         contextlib.chdir(site.inventory.parent),
@@ -43,16 +45,25 @@ def play(site: Site, run: Run) -> Outcome:
         tempfile.TemporaryDirectory(prefix="keyops-run-") as run_directory,
         mock.patch.object(constants, "DEFAULT_LOCAL_TMP", run_directory),
     ):
-        player.run_playbook(COLLECTION / "playbooks" / f"{run.playbook}.yml", {})
+        player.run_playbook(own_playbook or _PLAYBOOKS / f"{run.playbook}.yml", {})
     return player.build_outcome()
 
 
-@functools.cache
 def _load(path: Path) -> object:
-    """Return the content of a YAML file. A role's ``defaults`` and ``vars`` are optional."""
+    """Return the content of a YAML file. Those of the collection do not change between runs."""
+    return _read_once(path) if str(path).startswith(str(COLLECTION)) else _read(path)
+
+
+@functools.cache
+def _read_once(path: Path) -> object:
+    return _read(path)
+
+
+def _read(path: Path) -> object:
+    """Parse a YAML file. A role's ``defaults`` and ``vars`` are optional."""
     if not path.exists() and path.parent.name in ("defaults", "vars"):
         return {}
-    return mark_templates(yaml.load(path.read_bytes(), yaml.CSafeLoader))
+    return load_yaml(path)
 
 
 @dataclass(frozen=True)
@@ -89,12 +100,15 @@ class _Scope:
         )
 
     def enter_role(self, name: str) -> _Scope:
-        """Return the scope with a role's variables added."""
-        role = COLLECTION / "roles" / name.rpartition(".")[2]
+        """Return the scope with the variables of a role added, which is the collection's or is given by its path."""
+        role = Path(name) if name.startswith("/") else COLLECTION / "roles" / name.rpartition(".")[2]
         parents = list(self.variables.get("ansible_parent_role_names", []))
         if "ansible_role_name" in self.variables:
             parents.append(self.variables["ansible_role_name"])
         names = {"ansible_role_name": name, "ansible_parent_role_names": parents, "role_path": str(role)}
+        if "role_path" in self.variables:
+            earlier = self.variables.get("ansible_parent_role_paths", [])
+            names["ansible_parent_role_paths"] = [self.variables["role_path"], *earlier]
         return replace(
             self,
             directory=role / "tasks",
@@ -107,25 +121,6 @@ class _PlayEnded(Exception):
     """A task has ended the play for all batches."""
 
 
-class _HostVariables(Mapping):
-    """The variable ``hostvars``."""
-
-    def __init__(self, player: _Player) -> None:
-        self._player = player
-
-    def raw_get(self, host: str) -> dict:
-        return {**self._player.inventory[host], **self._player.facts[host], **self._player.run.variables}
-
-    def __getitem__(self, host: str) -> dict:
-        return self.raw_get(host)
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._player.site.hosts)
-
-    def __len__(self) -> int:
-        return len(self._player.site.hosts)
-
-
 class _Player:
     """One run. The methods that run tasks take a list of hosts, and return those that have not failed."""
 
@@ -134,6 +129,7 @@ class _Player:
         self.run = run
         self.inventory = {name: self._read_inventory(name) for name in ("localhost", *site.hosts)}
         self.facts: dict[str, dict] = {name: {} for name in self.inventory}
+        self._hostvars = HostVariables(list(site.hosts), self.inventory, self.facts, run.variables)
         self._outcome = Outcome()
         self._output: list[str] = []
         #: By host, the failure that no ``rescue`` has handled so far.
@@ -170,6 +166,8 @@ class _Player:
         for entry in _load(path):
             imported = entry.get("ansible.builtin.import_playbook")
             if imported:
+                if imported.startswith(_PREFIX):
+                    imported = _PLAYBOOKS / f"{imported.removeprefix(_PREFIX)}.yml"
                 goes_on = self.run_playbook(path.parent / imported, {**variables, **entry.get("vars", {})})
             else:
                 goes_on = self._run_play(entry, path.parent, variables)
@@ -217,7 +215,7 @@ class _Player:
                 "ansible_play_batch": [name for name in self._batch if name not in self._failures],
                 "ansible_play_hosts": active,
                 "ansible_play_hosts_all": self._play_hosts,
-                "hostvars": _HostVariables(self),
+                "hostvars": self._hostvars,
             }
         )
 

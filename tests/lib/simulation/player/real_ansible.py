@@ -12,6 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from simulation.player import project
 from simulation.player.runs import Outcome, Run, Site
 
 #: Ansible's module ``service`` runs one of these, depending on what it finds on this machine.
@@ -33,12 +34,13 @@ module.exit_json(**manager.run_module(module.params["name"], module.params["stat
 def play(site: Site, run: Run) -> Outcome:
     """Run a playbook of the collection with local connections, and the simulated service manager as a module."""
     assert not site.unreachable and not site.token_environments
+    site, own_playbook = project.write(site, run)
     directory = site.inventory.parent.with_name("ansible")
     _write_service_modules(directory)
     hosts = {name: _connect_locally(variables) for name, variables in site.hosts.items()}
     site.inventory.write_text(json.dumps({"all": {"vars": site.shared, "hosts": hosts}}))
 
-    command = ["ansible-playbook", "-i", site.inventory, f"keyops.lifecycle.{run.playbook}"]
+    command = ["ansible-playbook", "-i", site.inventory, own_playbook or f"keyops.lifecycle.{run.playbook}"]
     command += ["-e", json.dumps(run.variables)]
     if run.limit:
         command += ["--limit", run.limit]

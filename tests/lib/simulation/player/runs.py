@@ -15,12 +15,23 @@ from pathlib import Path
 
 @dataclass(frozen=True)
 class Run:
-    """A command line of ``ansible-playbook``."""
+    """A command line of ``ansible-playbook``.
+
+    Attributes:
+        skips_roles: Where a team's role declares keys, ``provision`` stands for the team's playbook, which calls that
+            role and then imports the collection's. With this, it is the collection's playbook alone.
+    """
 
     playbook: str
     variables: dict = field(default_factory=dict)
     limit: str | None = None
     check_mode: bool = False
+    skips_roles: bool = False
+
+    @property
+    def calls_roles(self) -> bool:
+        """Whether the run calls the team's role, if there is one."""
+        return self.playbook == "provision" and not self.skips_roles
 
     def list_named_hosts(self) -> list[str]:
         """Return the names in ``keyops_host``."""
@@ -29,7 +40,7 @@ class Run:
 
     def __str__(self) -> str:
         """Return the command as an operator would type it."""
-        words = [self.playbook]
+        words = [f"keyops.lifecycle.{self.playbook}" if self.skips_roles else self.playbook]
         if self.variables:
             words.append(f"-e '{json.dumps(self.variables)}'")
         if self.limit:
@@ -52,6 +63,7 @@ class Site:
         token_environments: By the name of each host that has a token, the variables with which SoftHSM finds it.
         token_libraries: The paths under which the hosts load SoftHSM, or another library.
         use_clock_of: Shows the product the clock of the named host while a module runs there.
+        key_lists: By host, the list that has each item of its ``keyops_keys``, if they are to be distributed.
     """
 
     inventory: Path
@@ -62,6 +74,7 @@ class Site:
     token_environments: dict[str, dict[str, str]] = field(default_factory=dict)
     token_libraries: frozenset[str] = frozenset()
     use_clock_of: Callable[[str], contextlib.AbstractContextManager] = contextlib.nullcontext
+    key_lists: dict[str, list[str]] = field(default_factory=dict)
 
 
 @dataclass

@@ -18,6 +18,7 @@ from simulation.checks.transition import require
 from simulation.hosts import Host
 from simulation.ledger import Key
 from simulation.mesh import MEMBER_KEY
+from simulation.player.project import INVENTORY_LIST
 from simulation.player.runs import Run
 from simulation.remedies.registry import action, run_and_follow
 from simulation.runner import Simulation
@@ -227,7 +228,8 @@ def move_identity(simulation: Simulation, remedy: dict, failed: Run) -> None:
     if "state: absent" in remedy["text"]:
         host, _name = find_item(simulation, file)
         removal = {"key": remedy["key"], "state": "absent"}
-        simulation.run(Run("provision", {"keyops_keys": [*host.items.values(), removal]}, limit=host.name))
+        items = [item for item in host.items.values() if simulation.world.choose_list(item) == INVENTORY_LIST]
+        simulation.run(Run("provision", {"keyops_keys": [*items, removal]}, limit=host.name, skips_roles=True))
 
 
 @action

@@ -40,7 +40,7 @@ _SET_SUBJECT = "Set request.subject to "
 @action
 def run(simulation: Simulation, remedy: dict, failed: Run) -> None:
     """Run another playbook. If a procedure fails, it is repeated later like any unfinished one."""
-    other = Run(remedy["playbook"], read_variables(remedy))
+    other = Run(remedy["playbook"], read_variables(remedy), skips_roles=remedy["playbook"] == "provision")
     if other.variables.get("keyops_vault_copy") == "FILE":
         backups.merge_newer_vault(simulation)
     elif other.playbook == "decide":
@@ -53,6 +53,12 @@ def run(simulation: Simulation, remedy: dict, failed: Run) -> None:
         run_and_follow(simulation, other)
     elif not simulation.run(other).succeeded and other.variables:
         simulation.unfinished[f"remedy-{other.playbook}"] = other
+
+
+@action
+def run_role(simulation: Simulation, _remedy: dict, _failed: Run) -> None:
+    """Run the team's playbook, which calls its role."""
+    run_and_follow(simulation, Run("provision"))
 
 
 @action

@@ -88,20 +88,25 @@ def edit_key(simulation: Simulation, choices: Choices) -> None:
     if name == "sops" and edit in _ALGORITHM_EDITS:
         raise NotApplicable
     provision = choose_provision(host, choices)
-    item = host.items[name]
     if edit != "names":
         for sharer in [host] if edit == "absent" else simulation.world.list_sharers(host, name):
             sharer.items[name].update(_EDITS[edit])
             if edit in _ALGORITHM_EDITS:
                 hosts.set_algorithm(sharer.items[name], sharer.is_post_quantum, is_strong=True)
-    elif "request" in item:
-        names = item["request"].setdefault("subject_alt_name", [f"DNS:{name}.example.com"])
-        names.append(f"DNS:{name}{len(names)}.example.com")
-        if hosts.is_for_decryption(item):  # its one CSR is for all
-            for sharer in simulation.world.list_sharers(host, name)[1:]:
-                sharer.items[name]["request"]["subject_alt_name"] = list(names)
+    elif "request" in host.items[name]:
+        add_name(simulation, host, name)
     if provision:
         simulation.run(*provision)
+
+
+def add_name(simulation: Simulation, host: Host, name: str) -> None:
+    """Add an alternative name to the item of a key."""
+    item = host.items[name]
+    names = item["request"].setdefault("subject_alt_name", [f"DNS:{name}.example.com"])
+    names.append(f"DNS:{name}{len(names)}.example.com")
+    if hosts.is_for_decryption(item):  # its one CSR is for all
+        for sharer in simulation.world.list_sharers(host, name)[1:]:
+            sharer.items[name]["request"]["subject_alt_name"] = list(names)
 
 
 @step("inventory", weight=2)

@@ -12,6 +12,7 @@ from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.steps import backups
 from simulation.steps.registry import step
+from simulation.world import KEY_LAYOUTS
 
 
 @step("start", weight=0)
@@ -35,6 +36,7 @@ def fleet(simulation: Simulation, choices: Choices) -> None:
             item["reuse_key"] = True
     clusters = {"www": (web_server, mail_server), "mail": (mail_server, web_server)}
     shared = choices.maybe("shared", list(clusters), 0.3)
+    world.key_layout = choices.maybe("role", KEY_LAYOUTS, 0.8)
 
     simulation.run(Run("provision"))
     if shared:

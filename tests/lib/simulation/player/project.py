@@ -1,0 +1,81 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Write a team's project: a role that declares some of the hosts' keys, and the playbook that calls it.
+
+Steps and faults see all items of a host in ``keyops_keys``. They are distributed to their lists just before a run.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import yaml
+
+from simulation.player.runs import Run, Site
+
+INVENTORY_LIST = "keyops_keys"
+NAMED_LIST = "keyops_keys__more"
+ROLE_LIST = "keyops_keys__app"
+
+_ROLE_TASKS = [
+    {
+        "name": "Generate, archive and certify the keys",
+        "ansible.builtin.include_role": {"name": "keyops.lifecycle.provision"},
+        "vars": {"keyops_keys": "{{ app_keyops_keys }}"},
+    }
+]
+
+
+def write(site: Site, run: Run) -> tuple[Site, Path | None]:
+    """Write the project's files.
+
+    Returns:
+        The inventory with each item in its list, and the team's playbook if the run is one of that.
+    """
+    if not site.key_lists:
+        return site, None
+    directory = site.inventory.parent.with_name("project")  # not on the operators' desk, because it has passphrases
+    role = directory / "roles/app"
+
+    hosts = {name: _distribute(variables, site.key_lists.get(name)) for name, variables in site.hosts.items()}
+    role_keys = {}
+    for name, variables in hosts.items():
+        if ROLE_LIST in variables:
+            role_keys[name] = variables[ROLE_LIST]
+            variables[ROLE_LIST] = {"role": str(role)}
+    defaults = {"app_keyops_keys": "{{ app_keys_by_host[inventory_hostname] }}", "app_keys_by_host": role_keys}
+    _write_yaml(role / "defaults/main.yml", defaults)
+    _write_yaml(role / "tasks/main.yml", _ROLE_TASKS)
+    _write_yaml(directory / "site.yml", _build_playbook(role))
+    return replace(site, hosts=hosts), directory / "site.yml" if run.calls_roles else None
+
+
+def _distribute(variables: dict, list_names: list[str] | None) -> dict:
+    """Return a host's variables with each item of ``keyops_keys`` in the list that is named at its position."""
+    if not list_names:
+        return variables
+    distributed = dict(variables)
+    for item, name in zip(distributed.pop(INVENTORY_LIST), list_names, strict=True):
+        distributed.setdefault(name, []).append(item)
+    return distributed
+
+
+def _build_playbook(role: Path) -> list[dict]:
+    call = {"name": "Call the role", "ansible.builtin.include_role": {"name": str(role)}}
+    return [
+        {
+            "name": "Install the application",
+            "hosts": "{{ keyops_hosts | default('all') }}",
+            "gather_facts": False,
+            "tasks": [{**call, "when": f"{ROLE_LIST} is defined"}],
+        },
+        {"name": "Provision the other keys", "ansible.builtin.import_playbook": "keyops.lifecycle.provision"},
+    ]
+
+
+def _write_yaml(path: Path, content: object) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(yaml.dump(content, Dumper=yaml.CSafeDumper))
