@@ -30,7 +30,8 @@ class ActionModule(InventoryAction):
             return {"changed": False, "results": [], "warnings": warnings}
         if task.params["pattern"] is None:
             hosts = list(self._read_hosts(task.params["hosts"] or self._variables["ansible_play_hosts_all"]))
-            for warning in hidden_lists.warn_of_role(self._variables, [host.name for host in hosts]):
+            hidden = hidden_lists.warn_of_role(self._variables, [host.name for host in hosts])
+            for warning in [*hidden, *hidden_lists.warn_of_unpassed_list(self._variables)]:
                 self._warn(warning)
             return inventory_mistakes.check(hosts, task.params["strict"], task.params["only_if_strict"])
         if task.params["variables"]:

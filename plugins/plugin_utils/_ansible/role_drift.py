@@ -24,8 +24,8 @@ from .variable_scope import VariableScope
 _TESTING_RESULT = "__keyops_testing_host"
 _SET_FOR_TESTS = (*role_lists.HOST_SETTINGS, "keyops_issuer")
 _REMEDY = (
-    "The playbooks see only the inventory and the role's defaults/ and vars/, so set it there, and not in the play, "
-    "in role parameters or with set_fact"
+    "The playbooks do not see a play's variables, role parameters or set_fact. Move that value to the inventory, or to "
+    "the role's defaults/main.yml"
 )
 
 
@@ -117,8 +117,10 @@ def _compare_item(called: _Version, listed: _Version, location: str, opening: st
     except OptionError as error:
         raise InventoryMistake(f"{opening}, because the playbooks cannot evaluate {error}. {_REMEDY}") from None
     different = sorted(name for name in own.keys() | other.keys() if own.get(name) != other.get(name))
-    if different:
-        raise InventoryMistake(f"{opening} in {' and '.join(different)}. {_REMEDY}")
+    if not different:
+        return
+    values = f" ({own.get('names')} against {other.get('names')})" if different == ["names"] else ""
+    raise InventoryMistake(f"{opening} in {' and '.join(different)}{values}. {_REMEDY}")
 
 
 def _compare_settings(called: _Version, listed: _Version, line: str) -> None:

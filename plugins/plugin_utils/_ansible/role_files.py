@@ -5,7 +5,8 @@
 """Find a user's role, and read its ``defaults/`` and ``vars/`` as data. None of its tasks runs.
 
 Ansible looks for a role next to the playbook that names it. The collection's playbooks are elsewhere, so the places
-where a project has its own playbooks are searched too: the inventory's directory, and the working directory.
+where a project has its own playbooks are searched too: the inventory's directory, the working directory, and the
+directory above the inventory's.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ def list_project_directories(variables: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the directories in which any playbook of this run would find a project's roles."""
     sources = map(os.path.abspath, map(str, variables.get("ansible_inventory_sources") or ()))
     directories = [source if os.path.isdir(source) else os.path.dirname(source) for source in sources]
-    return (*directories, os.getcwd())
+    return (*directories, os.getcwd(), *map(os.path.dirname, directories))
 
 
 def list_playbook_directories() -> tuple[str, ...]:
@@ -63,8 +64,8 @@ def find(name: str, directories: tuple[str, ...]) -> str:
         if os.path.isdir(path):
             return os.path.realpath(path)
     raise OptionError(
-        f"the role {name} is in no collection, and not in {', '.join(searched)}. Correct its name, add its directory "
-        "to roles_path in ansible.cfg, or give its path"
+        f"the role {name} is in no collection, and not in {', '.join(searched)}. Correct its name, or give its path. "
+        "If ansible.cfg has its directory in roles_path, run Ansible in the directory of that file"
     )
 
 

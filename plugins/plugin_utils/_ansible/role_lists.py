@@ -78,9 +78,14 @@ def read(templar: Any, line: Mapping[str, object], variables: Mapping[str, Any])
     return RoleList(name, role.path, _choose_list(name, role, seen), seen, item_defaults)
 
 
+def name_list(role: str) -> str:
+    """Return the name of the variable with the keys of a role, which is given by name or path."""
+    short_name = os.path.basename(os.path.normpath(role)).rpartition(".")[2]
+    return f"{short_name.replace('-', '_')}_keyops_keys"
+
+
 def _choose_list(name: str, role: role_files.Role, variables: Mapping[str, object]) -> object:
-    short_name = os.path.basename(os.path.normpath(name)).rpartition(".")[2]
-    list_name = f"{short_name.replace('-', '_')}_keyops_keys"
+    list_name = name_list(name)
     if list_name in variables:
         return variables[list_name]
     if "keyops_keys" in role.variables:

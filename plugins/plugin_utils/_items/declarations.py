@@ -26,6 +26,7 @@ from ...module_utils._errors import OptionError
 from ...module_utils._stores.location import KeyLocation
 from . import key_schema, short_form, typed, unknown_names
 from .key_schema import DeclaredKey
+from .list_advice import ROLE_LINE
 
 #: The member with which key_lists.py names the role whose list has an item. The role's own call passes it without.
 ROLE = "_role"
@@ -230,6 +231,8 @@ def may_have_request(item: Mapping[str, object]) -> bool:
 
 def require_list(keys: object) -> None:
     """Raise OptionError unless the value is a list of dictionaries."""
+    if isinstance(keys, Mapping) and "role" in keys:
+        raise OptionError(f"a list of keys was expected; a role has a variable of its own, as in {ROLE_LINE}")
     if not isinstance(keys, Sequence) or isinstance(keys, str) or not all(isinstance(item, Mapping) for item in keys):
         raise OptionError("a list of keys was expected, each a dictionary of options; a host without keys has []")
     if len(keys) == 1 and LIST_MISTAKE in keys[0]:

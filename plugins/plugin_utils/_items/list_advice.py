@@ -7,4 +7,4 @@
 from __future__ import annotations
 
 ROLE_LINE = "keyops_keys__ROLE: {role: ROLE}"
-DECLARE_ROLE = f"If a role declares it, add this line to the host's inventory variables: {ROLE_LINE}"
+DECLARE_ROLE = f"If a role declares it, add only this line to the host's inventory variables: {ROLE_LINE}"

@@ -35,6 +35,7 @@ from .._ansible.host_reply import HostReply
 from .._approvals import disk_requests, lost_key_requests
 from .._archive import key_history, lost_keys
 from .._declaration import derived_items, requested_keys
+from .._items.list_advice import DECLARE_ROLE
 from .._ledger import location_notes, records
 from .._vault.contract import Vault
 from .._vault.suggestion import suggest
@@ -416,6 +417,7 @@ def _describe_location(row: protocol.KeyDescription, host: str, expected: locati
     text = f"{row['key']} {texts_by_state[row['state']]}"
     if row["state"] == "lost" and not row["named"]:
         text += ". It has no item in keyops_keys, so it is requested only if you name it in keyops_request_places"
+        text += f". {DECLARE_ROLE}"
     if row["earlier"]:
         text += f". This host also archived other keys from this location: {', '.join(row['earlier'])}"
     return text

@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from .._ansible import ansible_internals, key_lists, role_files, written_values
+from .._ansible import ansible_internals, key_lists, role_files, role_lists, written_values
 from .._ansible.ansible_internals import InventoryGroup
 from .._ansible.variable_names import KEY_LIST_PREFIX, KEYS, list_key_lists
 
@@ -62,6 +62,23 @@ def _is_hidden_by_accident(
     return group.priority >= winner.priority and not any(group.name in other.ancestors for other in definers)
 
 
+def warn_of_unpassed_list(task_variables: Mapping[str, Any]) -> list[str]:
+    """Return a warning if the calling role has a list of its own, and has not passed it."""
+    callers = role_files.list_callers(task_variables)
+    if not callers or _KEYS_OF_ROLE not in task_variables:
+        return []
+    name = role_lists.name_list(callers[0])
+    if not task_variables.get(name) or key_lists.is_set_by_caller(task_variables):
+        return []
+    if name in written_values.list_reached([task_variables.get(KEYS)], task_variables):
+        return []
+    return [
+        f"The role {os.path.basename(callers[0])} has {name}, but does not pass it to "
+        f"{task_variables.get('ansible_role_name')}. Add this to its include_role: "
+        f'vars: {{{KEYS}: "{{{{ {name} }}}}"}}'
+    ]
+
+
 def warn_of_role(task_variables: Mapping[str, Any], hosts: Iterable[str]) -> list[str]:
     """Return a warning if the task got its keys from a role that has not called it, in place of the inventory's."""
     if _KEYS_OF_ROLE not in task_variables:
@@ -81,7 +98,7 @@ def warn_of_role(task_variables: Mapping[str, Any], hosts: Iterable[str]) -> lis
             return [
                 f"{KEYS} in vars/ of the role {role_name} applies to the whole play, and hides the inventory's "
                 f"{hidden} ({host}) from {task_variables.get('ansible_role_name')}. In that role, rename it to "
-                f"{role_name}_{KEYS} and pass it in the vars of include_role. Then add this line to the inventory: "
-                f"{KEY_LIST_PREFIX}{role_name}: {{role: {role_name}}}"
+                f"{role_lists.name_list(role)} and pass it in the vars of include_role. Then add this line to "
+                f"the inventory: {KEY_LIST_PREFIX}{role_name}: {{role: {role_name}}}"
             ]
     return []

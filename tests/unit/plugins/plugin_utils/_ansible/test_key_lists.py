@@ -38,6 +38,7 @@ class Run:
         inventory = InventoryManager(self._loader, [str(project.write_inventory())])
         self.manager = VariableManager(self._loader, inventory)
         self.manager._extra_vars = extra_vars
+        self.manager._options_vars["ansible_inventory_sources"] = [f"{project.directory}/inventory"]
         self.manager.safe_basedir = True
         self._hostvars = HostVars(inventory, self.manager, self._loader)
         self.templar = Templar(self._loader)
@@ -129,6 +130,12 @@ def test_a_role_is_found_by_name_or_path_with_either_name_of_its_list(project, n
     project.hosts["web1"] = {"keyops_keys__old": {"role": name}}
 
     assert list_paths(Run(project).select()) == [WWW["key"]]
+
+
+def test_a_role_next_to_the_inventorys_directory_is_found_from_anywhere(project, monkeypatch):
+    monkeypatch.chdir(project.keys)
+
+    assert list_paths(Run(project).select()) == [TLS["key"], ORDERS["key"]]
 
 
 def test_no_role_is_taken_from_a_directory_that_any_user_can_write(project):
@@ -317,6 +324,19 @@ def test_the_own_call_warns_of_a_line_that_only_its_play_has(project):
     [warning] = Run(project).call_role(keyops_keys__shop={"role": "shop"})
 
     assert warning.startswith("keyops_keys__shop is not in the inventory")
+
+
+@pytest.mark.parametrize(("passed", "count"), [({}, 1), ({"keyops_keys": "{{ shop_keyops_keys }}"}, 0)])
+def test_a_role_that_forgets_to_pass_its_list_is_warned(project, passed, count):
+    of_role = {"ansible_parent_role_paths": ["roles/shop"], "shop_keyops_keys": [ORDERS], "__keyops_keys": []}
+
+    assert len(hidden_lists.warn_of_unpassed_list(Run(project).read_variables(**of_role, **passed))) == count
+
+
+def test_a_line_in_keyops_keys_itself_is_explained(project):
+    project.hosts["web1"] = {"keyops_keys": {"role": "shop"}}
+
+    assert "keyops_keys__ROLE" in Run(project).validate()["mistakes"][0]
 
 
 def define(items, **group):
