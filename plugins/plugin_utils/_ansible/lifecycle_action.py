@@ -69,6 +69,7 @@ from . import (
     ignored_variables,
     key_lists,
     named_hosts,
+    role_drift,
     run_heads,
     run_logins,
     shared_hsms,
@@ -109,6 +110,9 @@ class Guard(Protocol):
         ``call`` runs the task's module on that host. ``inventory`` has the ``-i`` values for commands in error
         messages, and ``params`` the task's options.
         """
+
+    def include(self, keys: Sequence[str]) -> None:
+        """Treat the receipts of these other keys of the host like those of the task's keys."""
 
     def require_no_receipts(self, path: str) -> None:
         """Raise an error if receipt files on the host show that it has archived the task's keys before.
@@ -318,6 +322,8 @@ class LifecycleAction(ModuleRunner):
         guard = None
         if self.vault_guard and vault_options["vault"]:
             guard = self.vault_guard(call, host, inventory, params)
+            if self.is_called:
+                guard.include(role_drift.list_keys_in_same_vault(self._templar, self._variables))
             self._guard_warnings = guard.warnings
         new_path = None
         if self._may_create_vault():

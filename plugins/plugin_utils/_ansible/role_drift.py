@@ -38,8 +38,7 @@ def check(templar: Any, variables: Mapping[str, Any], warn: Callable[[str], None
     """
     if not (list_key_lists(variables) and key_lists.is_set_by_caller(variables)):
         return
-    kept = _SET_FOR_TESTS if _TESTING_RESULT in variables else ()
-    nightly = ansible_internals.read_inventory_variables(variables, kept_facts=kept, reads_playbook_dir=False)
+    nightly = _read_nightly_variables(variables)
     for name in sorted(set(list_key_lists(variables)).difference(nightly)):
         warn(f"{name} is not in the inventory, so the playbooks do not see these keys. Move it there")
     lists = key_lists.collect(templar, nightly)
@@ -52,6 +51,28 @@ def check(templar: Any, variables: Mapping[str, Any], warn: Callable[[str], None
     for line in sorted(lines):
         _compare_settings(called, listed, line)
         _warn_if_only_next_to_playbook(line, lists.roles[line], variables, warn)
+
+
+def list_keys_in_same_vault(templar: Any, variables: Mapping[str, Any]) -> list[str]:
+    """Return all listed keys of a host if a caller passes an item of a role's line, and otherwise none.
+
+    ``check`` ensures that such a call has the inventory's vault, so the receipts of all these keys must match it.
+    """
+    if not (list_key_lists(variables) and key_lists.is_set_by_caller(variables)):
+        return []
+    lists = key_lists.collect(templar, _read_nightly_variables(variables))
+    if not lists.roles:
+        return []
+    listed = _Version(templar, key_lists.join(templar, lists))
+    called = _Version(templar, key_lists.read_selected(templar, variables))
+    if not any(declarations.ROLE in listed.items.get(location, {}) for location in called.items):
+        return []
+    return [listed.read_key(location) for location in listed.items]
+
+
+def _read_nightly_variables(variables: Mapping[str, Any]) -> dict[str, Any]:
+    kept = _SET_FOR_TESTS if _TESTING_RESULT in variables else ()
+    return ansible_internals.read_inventory_variables(variables, kept_facts=kept, reads_playbook_dir=False)
 
 
 class _Version:

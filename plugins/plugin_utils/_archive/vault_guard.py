@@ -7,7 +7,7 @@
 Invariant: if a task's key locations have receipts, the host is changed only if the vault has at least one of the events
 or archives that they name, or if the vault's log records that a rollback or a new vault was accepted. A missing vault
 is never created for such a task. The receipts of other locations cause only a warning, because a host may archive
-different keys in different vaults.
+different keys in different vaults. For a role with a line in the inventory, all listed keys count as the task's.
 
 The check travels with the task's first call (module_utils/_vault_match.py), so it normally costs no call of its own.
 The reply also has the newest receipts, as evidence for the task's later checks for a rollback (_log/known_heads.py).
@@ -65,6 +65,11 @@ class VaultGuard:
         self._unchecked_vault: Vault | None = None
         self._archives: dict[str, list[str]] = {}
         self._expected: Mapping[str, str] = {}
+
+    def include(self, keys: Sequence[str]) -> None:
+        """Treat the receipts of these other keys of the host like those of the task's keys."""
+        if self._locations is not None:
+            self._locations = sorted({*self._locations, *map(_normalize, keys)})
 
     def require_no_receipts(self, path: str) -> None:
         """Raise WrongVault if the task's key locations have receipts; call before creating a vault at ``path``."""
@@ -192,10 +197,14 @@ def _list_locations(params: Mapping[str, Any]) -> list[str] | None:
     locations = set()
     for item in items:
         if isinstance(item, Mapping) and item.get("key"):
-            locations.add(location_notes.normalize(age_locations.get_file(str(item["key"]))))
+            locations.add(_normalize(str(item["key"])))
     if params.get("disks"):
         locations.add("")
     return sorted(locations)
+
+
+def _normalize(key: str) -> str:
+    return location_notes.normalize(age_locations.get_file(key))
 
 
 def _get_location(vault: Vault) -> str:
