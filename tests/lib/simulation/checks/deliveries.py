@@ -205,6 +205,9 @@ def check_deliveries_have_a_cause(step: Transition) -> Iterator[str]:
         is_needed = list_lacking(step, step.before, employee, now + _DUE) and len(others) == 1
         is_needed = is_needed or (len(others) == 2 and _was_interrupted(step, employee))
         is_needed = is_needed or (parcel.is_for_added_device and _replaces_withdrawn_file(step, employee, parcel))
+        is_needed = is_needed or (
+            _replaces_withdrawn_file(step, employee, parcel) and _has_waiting_banned_key(step.before, employee)
+        )
         is_excused = step.ledger.has_unmerged_rollback or _was_dismissed(step, employee)
         is_excused |= any(is_unconfirmed(step.before, other) for other in list_parcels(step.before, employee)[-1:])
         require(is_needed or is_excused, "people: no cause", f"{employee.id} did not need {parcel.name}")
@@ -215,6 +218,12 @@ def _replaces_withdrawn_file(step: Transition, employee: Employee, parcel: Parce
     """Return whether the person's previous file of new keys has gone without being taken."""
     earlier = [other for other in list_parcels(step.after, employee) if other is not parcel and not other.is_history]
     return bool(earlier) and not earlier[-1].is_taken and earlier[-1] not in step.after.parcels.values()
+
+
+def _has_waiting_banned_key(state: State, employee: Employee) -> bool:
+    """Return whether a person's waiting file has a banned key. It must be withdrawn, with its other keys."""
+    waiting = [parcel for parcel in list_parcels(state, employee) if parcel in state.parcels.values()]
+    return any(state.vault.has(f"freezes/ban/{key_id}") for parcel in waiting for key_id in parcel.keys)
 
 
 def _was_interrupted(step: Transition, employee: Employee) -> bool:
