@@ -16,7 +16,7 @@ from typing import Any
 
 from ...module_utils._errors import InventoryMistake, OptionError
 from .._items import declarations
-from . import ansible_internals, key_lists, role_files, role_lists, written_values
+from . import ansible_internals, key_lists, role_files, role_lists, run_files, written_values
 from .variable_names import KEYS, list_key_lists
 from .variable_scope import VariableScope
 
@@ -51,6 +51,17 @@ def check(templar: Any, variables: Mapping[str, Any], warn: Callable[[str], None
     for line in sorted(lines):
         _compare_settings(called, listed, line)
         _warn_if_only_next_to_playbook(line, lists.roles[line], variables, warn)
+    name = _name_passed_keys(variables["inventory_hostname"])
+    run_files.write(name, [*(run_files.read(name) or ()), *called.items])
+
+
+def has_been_passed(host: str, location: str) -> bool:
+    """Return whether ``check`` has accepted a call with the key of this identity, earlier in the run."""
+    return location in (run_files.read(_name_passed_keys(host)) or ())
+
+
+def _name_passed_keys(host: str) -> str:
+    return f"keys of callers {host}"
 
 
 def list_keys_in_same_vault(templar: Any, variables: Mapping[str, Any]) -> list[str]:

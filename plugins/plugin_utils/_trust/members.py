@@ -21,6 +21,7 @@ from ...module_utils._protocol import key_services as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible import ca_inventory
 from .._ansible.ca_inventory import CaInventory, InventoryCa
+from .._ansible.declared_cas import DeclaredCas, build_address
 from .._ansible.failures import Failure
 from .._ansible.host_reply import KeysFailed, add_warnings, explain_malformed_reply
 from .._ansible.managed_host import ManagedHost
@@ -79,6 +80,7 @@ class Member:
         variables = membership.play.variables
         self._host = host
         self._variables = variables
+        self._declared_cas = DeclaredCas(templar, variables, is_local, lockstep=True)
         self._needs_crls = any(item["crl_file"] for item in items)
         self._caller = membership.caller
         self._scope = membership.scope
@@ -110,11 +112,11 @@ class Member:
         """Have the host write its files, or raise KeysFailed. ``reported`` is by CA name."""
         reports = {ca.name: ca_reports.load(reported[ca.name]) for ca in self._cas}
         for ca in self._cas:
-            is_provisioned = self._caller == "provision" and ca.item_host in self._variables["ansible_play_hosts_all"]
             is_renewed = ca_lineages.has_overdue_renewal(
                 ca_lineages.name_ca(str(ca.item_host), ca.options["certificate"])
             )
-            reports[ca.name].is_predicted &= is_renewed or (is_provisioned and not self._is_in_later_batch(ca))
+            if reports[ca.name].is_predicted:
+                reports[ca.name].is_predicted = is_renewed or self._would_create(ca)
         request = trust_requests.build(self._lists, self._cas, reports)
         request["is_incident"] = self._caller == "compromise"
         request["replaced_keys"] = list(self._replaced_keys) if self._host.check_mode else []
@@ -150,6 +152,13 @@ class Member:
     def _name_topic(self, ca: InventoryCa) -> str:
         """Return the name of a CA's report. It is asked again after its own batch, which may have changed it."""
         return f"CA report {self._scope} {ca.name} {self._needs_crls} {self._is_in_later_batch(ca)}"
+
+    def _would_create(self, ca: InventoryCa) -> bool:
+        """Return whether a real run would create a missing CA before this member needs it."""
+        if self._caller != "provision" or ca.item_host not in self._variables["ansible_play_hosts_all"]:
+            return False
+        role = self._declared_cas.find_uncalled_role(build_address(ca.item_host, ca.options["key"]))
+        return role is None and not self._is_in_later_batch(ca)
 
     def _is_in_later_batch(self, ca: InventoryCa) -> bool:
         hosts = list(self._variables["ansible_play_hosts"])
