@@ -36,6 +36,7 @@ action_groups:
     - _check_wrapper
     - _sample_hosts
     - _validate_inventory
+    - _check_job
     - _require_reachable
     - _fail
     - _people_keys

@@ -36,6 +36,13 @@
       run_once: true
       when: __keyops_has_vault | bool
 
+    - name: Find what a scheduled job cannot read
+      keyops.lifecycle._check_job:
+        playbook: "{{ __keyops_job.playbook }}"
+        report: "{{ __keyops_job.report }}"
+      run_once: true
+      when: __keyops_job is defined  # only in the test of the role schedule
+
     - name: Show the result
       ansible.builtin.debug:
         msg: >-

@@ -647,6 +647,13 @@ def read_inventory_variables(
     return read_host_variables(host, {"hostvars": HostVars(hostvars._inventory, manager, hostvars._loader)})
 
 
+def is_set_for_host(name: str, variables: Mapping[str, Any]) -> bool:
+    """Return whether a variable with a list or dictionary is set for this host itself, and not for a group."""
+    host = variables["hostvars"]._inventory.get_host(variables["inventory_hostname"])
+    source = find_source_file(variables[name]) or ""
+    return name in host.vars or "host_vars" in source.split(os.sep)
+
+
 def list_run_variables(variables: Mapping[str, Any]) -> set[str]:
     """Return the names that -e, ``set_fact`` or ``include_vars`` have set for a host, which override a role's vars."""
     host = variables["inventory_hostname"]

@@ -56,11 +56,15 @@ def select(hosts: Iterable[tuple[str, Mapping[str, object]]]) -> dict[str, list[
             issuers.append(host)
         variables = {**written, _ISSUERS_OF_KEYS: issuers}
         for name, covered in _SAMPLES.items():
-            definition = _Definition(variables, covered)
-            identity = frozenset(definition.written.items()) if definition.is_complete else host
-            samples[name].setdefault(identity, host)
+            samples[name].setdefault(identify(host, variables, covered), host)
     hosts_by_sample = {name: list(sample.values()) for name, sample in samples.items()}
     return {**hosts_by_sample, "without_keys": without_keys}
+
+
+def identify(host: str, variables: Mapping[str, object], names: Iterable[str]) -> Hashable:
+    """Return a value that is equal for two hosts only if the named variables have the same values for both."""
+    definition = _Definition(variables, names)
+    return frozenset(definition.written.items()) if definition.is_complete else host
 
 
 def _reduce_to_issuers(keys: object) -> object:

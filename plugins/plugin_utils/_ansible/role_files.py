@@ -74,8 +74,9 @@ def read(path: str, loader: Any) -> Role:
     """Return the role in a directory.
 
     Raises:
-        FileError: A file cannot be decrypted or parsed.
+        FileError: A file cannot be read, decrypted or parsed.
     """
+    _require_access(path, os.X_OK)
     defaults = _read_files(_list_files(os.path.join(path, "defaults"), loader), loader)
     variables = _read_files(_list_files(os.path.join(path, "vars"), loader), loader)
     return Role(path, defaults, variables)
@@ -97,12 +98,22 @@ def _is_world_writable(directory: str) -> bool:
 
 
 def _list_files(directory: str, loader: Any) -> Sequence[str]:
-    return ansible_internals.find_role_files(directory, _MAIN_EXTENSIONS, loader) if os.path.isdir(directory) else []
+    if not os.path.isdir(directory):
+        return []
+    _require_access(directory, os.X_OK)
+    return ansible_internals.find_role_files(directory, _MAIN_EXTENSIONS, loader)
+
+
+def _require_access(path: str, mode: int) -> None:
+    """Raise FileError if this user lacks access. Ansible would treat the files in such a directory as absent."""
+    if not os.access(path, mode):
+        raise FileError(f"{path} cannot be read. Give the user who runs Ansible access to it")
 
 
 def _read_files(files: Iterable[str], loader: Any) -> dict[str, object]:
     variables: dict[str, object] = {}
     for file in files:
+        _require_access(file, os.R_OK)
         try:
             content = ansible_internals.load_variables(file, loader)
         except AnsibleError:  # its message may quote the file

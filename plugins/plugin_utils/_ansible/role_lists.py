@@ -60,13 +60,7 @@ def read(templar: Any, line: Mapping[str, object], variables: Mapping[str, Any])
         OptionError: The line is invalid, or the role is missing, has no list or sets what only the inventory may.
         FileError: A file of the role cannot be read.
     """
-    name = line.get("role")
-    if isinstance(name, str) and "{" in name:
-        name = VariableScope(templar, variables).expand(name, "role")
-    if line.keys() != {"role"} or not (isinstance(name, str) and name):
-        raise OptionError("it must be a list of keys, or {role: NAME} without other options")
-    directories = (*role_files.list_playbook_directories(), *role_files.list_project_directories(variables))
-    role = role_files.read(role_files.find(name, directories), ansible_internals.get_loader(variables))
+    name, role = read_role(templar, line, variables)
 
     overriding = ansible_internals.list_run_variables(variables)
     own = {variable: value for variable, value in role.variables.items() if variable not in overriding}
@@ -76,6 +70,22 @@ def read(templar: Any, line: Mapping[str, object], variables: Mapping[str, Any])
     # In defaults/, these have no effect: the defaults of the role provision override them.
     item_defaults = {option: own[variable] for option, variable in ITEM_DEFAULTS.items() if variable in own}
     return RoleList(name, role.path, _choose_list(name, role, seen), seen, item_defaults)
+
+
+def read_role(templar: Any, line: Mapping[str, object], variables: Mapping[str, Any]) -> tuple[str, role_files.Role]:
+    """Return the name and the files of the role in a line.
+
+    Raises:
+        OptionError: The line is invalid, or the role is missing.
+        FileError: A file of the role cannot be read.
+    """
+    name = line.get("role")
+    if isinstance(name, str) and "{" in name:
+        name = VariableScope(templar, variables).expand(name, "role")
+    if line.keys() != {"role"} or not (isinstance(name, str) and name):
+        raise OptionError("it must be a list of keys, or {role: NAME} without other options")
+    directories = (*role_files.list_playbook_directories(), *role_files.list_project_directories(variables))
+    return name, role_files.read(role_files.find(name, directories), ansible_internals.get_loader(variables))
 
 
 def name_list(role: str) -> str:

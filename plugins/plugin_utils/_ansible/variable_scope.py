@@ -123,6 +123,16 @@ class VariableScope:
         return value
 
 
+def find_public_failure(templar: Any, variables: Mapping[str, object], name: str) -> str | None:
+    """Return Ansible's error for a variable without secrets, or None if it is valid or only uses an undefined value."""
+    try:
+        templar.copy_with_new_env(available_variables=variables).template(variables[name])
+    except AnsibleError as error:
+        if not _UNDEFINED.search(str(error)):
+            return " ".join(str(error).split())
+    return None
+
+
 def _explain(error: AnsibleError) -> str:
     """Return the cause and the remedy, without the parts of Ansible's message that quote variables' values."""
     undefined = _UNDEFINED.search(str(error))

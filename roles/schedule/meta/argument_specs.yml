@@ -64,7 +64,9 @@ argument_specs:
             type: int
             default: 3600
           directory:
-            description: Working directory, which contains C(ansible.cfg).
+            description: >-
+              The working directory; V(/) if it is empty. Set it to the project's directory, where Ansible finds C(ansible.cfg), and where
+              relative paths such as that of the recovery agents start.
             type: path
             default: ""
           arguments:

@@ -24,3 +24,10 @@
     quiet: true
   vars:
     __keyops_failed_jobs: "{{ __keyops_schedule_tried.results | selectattr('rc', 'defined') | rejectattr('rc', 'eq', 0) }}"
+
+- name: Warn of what a job cannot read
+  keyops.lifecycle._warn:
+    msg: "{{ __keyops_job_warnings | join(' ') }}"
+  when: __keyops_job_warnings | length > 0
+  vars:
+    __keyops_job_warnings: "{{ __keyops_schedule_tried.results | map(attribute='stdout', default='') | select | list }}"

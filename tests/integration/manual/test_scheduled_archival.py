@@ -28,6 +28,7 @@ def test_the_jobs_archive_a_key_and_succeed(tmp_path: Path) -> None:
 
     (example,) = read_blocks("docs/how-to/schedule-archival.md", "2. Describe the jobs", "yaml")
     example = example.replace("/srv/keyops/inventory.yml", str(inventory))
+    example = example.replace("/srv/keyops", str(inventory.parent))
     example = example.replace("/usr/local/bin/alert", str(desk.hook))
     (play,) = yaml.safe_load(example)
     jobs = [{**desk.job(job["name"], inventory), **job} for job in play["vars"]["keyops_schedule_jobs"]]

@@ -185,10 +185,12 @@ def check_job_from_stdin(user: str, config_dir: str) -> int:
     """Test whether the job whose configuration is on standard input can run, and return the exit status."""
     options = json.load(sys.stdin)
     try:
-        check_job(options, user, config_dir)
+        warnings = check_job(options, user, config_dir)
     except Problem as problem:
         print(f"The job {options['name']} cannot run: {problem}.", file=sys.stderr)
         return problem.status
+    for warning in warnings:
+        print(f"The job {options['name']} may fail: {warning}.")
     return 0
 
 

@@ -9,6 +9,7 @@
 3. Check that this user can use the files, the directories and the failure hook.
 4. Check that ansible-playbook finds the job's playbook and its dependencies, with the job's arguments and inventories.
 5. Check that the inventory's vault accepts the login of the job's duty, and that the callback plugin writes statistics.
+6. In the same run, check that the job can read the recovery agents, the policy and the roles that its playbook needs.
 
 A failure raises a Problem that names the cause and the remedy. The test leaves nothing but a failed run's output, in
 the job's log.
@@ -31,6 +32,8 @@ from job_secret_id import apply_renewed_secret_id
 
 #: The time limit in seconds for each of the two test runs.
 TRIAL_TIMEOUT = 300
+#: A message quotes at most this many errors of the job's inputs.
+MAX_LISTED_CAUSES = 3
 #: The duty whose login a playbook uses, if it is not the archiver. The job's variable keyops_duty overrides it.
 DUTIES = {
     "keyops.lifecycle.audit": "auditor",
@@ -45,12 +48,15 @@ COLLECTION_REMEDY = "correct the name, or set ANSIBLE_COLLECTIONS_PATH in the jo
 _ANSIBLE_ERROR = re.compile(r"^(?:\[ERROR\]: |ERROR! )(.+)|^fatal: .*?\"msg\": (\"(?:[^\"\\]|\\.)*\")", re.MULTILINE)
 
 
-def check_job(options: dict, user: str, config_dir: str) -> None:
+def check_job(options: dict, user: str, config_dir: str) -> list[str]:
     """Raise Problem unless a job with this configuration can run as this user. This process becomes that user.
 
     Args:
         options: The job's future configuration.
         config_dir: The directory in which that configuration will be stored.
+
+    Returns:
+        Warnings of what the job cannot read, but needs only for some hosts or in some runs.
     """
     job = Job(options)
     environment_file = job.options["environment_file"]
@@ -81,11 +87,38 @@ def check_job(options: dict, user: str, config_dir: str) -> None:
             "timeout": min(options["timeout"], TRIAL_TIMEOUT),
         }
         run_trial(job, trial_options, options["playbook"], "--syntax-check")  # 4
-        statistics = run_trial(job, trial_options, "keyops.lifecycle.check_vault", "--check")  # 5
+        report_file = Path(state_dir, "report.json")
+        request = json.dumps({"__keyops_job": {"playbook": options["playbook"], "report": str(report_file)}})
+        statistics = run_trial(job, trial_options, "keyops.lifecycle.check_vault", "--check", "-e", request)  # 5
         if not statistics:
             raise build_configuration_problem(
                 f"the callback plugin {CALLBACK} wrote no statistics: {COLLECTION_REMEDY}"
             )
+        return check_report(report_file, job, user)  # 6
+
+
+def check_report(report_file: Path, job: Job, user: str) -> list[str]:
+    """Raise Problem if the test run has found that the job cannot read what it needs, and return its warnings."""
+    if not report_file.exists():  # the job's --tags skip that task, or the job uses an older release of the collection
+        return []
+    report = json.loads(report_file.read_text(encoding="utf-8"))
+    if report["obstacles"]:
+        raise build_configuration_problem(describe_unreadable(report["obstacles"], job, user))
+    if report["warnings"]:
+        return [describe_unreadable(report["warnings"], job, user)]
+    return []
+
+
+def describe_unreadable(causes: list[str], job: Job, user: str) -> str:
+    """Return the first causes for which a job cannot read its inputs, and the remedy."""
+    sentences = [cause.rstrip(".") for cause in causes[:MAX_LISTED_CAUSES]]
+    if len(causes) > MAX_LISTED_CAUSES:
+        sentences.append(f"There are {len(causes) - MAX_LISTED_CAUSES} more such errors")
+    sentences.append(
+        f"The job runs as {user} in {job.options['directory'] or '/'}. If the playbook works when you run it, set the "
+        f"job's directory to the one in which you do that, and give {user} read access to those files"
+    )
+    return ". ".join(sentences)
 
 
 def build_configuration_problem(text: str) -> Problem:
@@ -132,17 +165,17 @@ def find_inaccessible_paths(job: Job, config_dir: str) -> Iterator[str]:
         yield f"the failure hook {hook[0]}"
 
 
-def run_trial(job: Job, options: dict, playbook: str, argument: str) -> dict:
+def run_trial(job: Job, options: dict, playbook: str, *more_arguments: str) -> dict:
     """Test-run a playbook as a scheduled job would, and return the statistics that the callback plugin recorded.
 
     Args:
         options: The job configuration to use for the test run.
-        argument: One more argument for ansible-playbook, such as ``--syntax-check``.
+        more_arguments: Further arguments for ansible-playbook, such as ``--syntax-check``.
 
     Raises:
         Problem: The playbook failed. Its output has been appended to the job's log.
     """
-    arguments = [*options["arguments"], argument]
+    arguments = [*options["arguments"], *more_arguments]
     trial = Job({**options, "playbook": playbook, "arguments": arguments})
     trial.directory.mkdir(exist_ok=True)
 
