@@ -18,7 +18,7 @@ from ..plugin_utils._archive.vault_guard import VaultGuard
 from ..plugin_utils._tasks.key_archive import run
 
 #: The options of an item that show whether it is a signing key in a file.
-_SELECTING_OPTIONS = ("key", "usage", "purpose", "algorithm", "state")
+_SELECTING_OPTIONS = ("key", "usage", "purpose", "algorithm", "state", "match")
 
 
 class ActionModule(LifecycleAction):
@@ -62,4 +62,4 @@ class ActionModule(LifecycleAction):
         scope = VariableScope(self._templar, self._variables)
         declared = declarations.read(scope.read_items("__keyops_keys", (*_SELECTING_OPTIONS, declarations.ROLE)))
         optional = {item.key: role_names.explain_missing(task.host, item, "key") for item in declared if item.role}
-        return run(task, key_locations.list_signing_files(declared), optional, [item.key for item in declared])
+        return run(task, key_locations.list_signing_files(declared), optional, [item.coverage for item in declared])

@@ -64,6 +64,15 @@ options:
         description: The owner of this key and its predecessors, instead of O(key_owner).
         type: str
         version_added: 1.1.0
+      match:
+        description:
+          - A shell pattern such as V(enc-*.pem), with which O(keys[].key) is a directory. Each regular file directly in
+            it whose name matches is archived like a listed key, with the item's other options.
+          - A match that is refused or unreadable stops no other key. An archived one that is gone causes a warning.
+          - It requires a nonsigning O(keys[].usage) and, with O(keys[].accept_declared_usage), a fixed beginning. It
+            may match at most 2000 files.
+        type: str
+        version_added: 1.6.0
       place:
         description: >-
           The path to store in the archive record, if the key is about to be moved there, as during a rotation. The

@@ -62,6 +62,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ..module_utils._keys import key_patterns
 from ..module_utils._receipts import normalize_location
 from ..module_utils._stores import spellings
 from ..module_utils._stores.location import KeyLocation
@@ -75,6 +76,7 @@ def recovery_places(
     keys: Sequence[Mapping[str, Any]],
     host: str,
     other_keys: Sequence[Mapping[str, Any]] = (),
+    _patterns: Sequence[Mapping[str, Any]] = (),
 ) -> list[dict[str, Any]]:
     """Return the option ``keys`` of the module key_recovery: where to restore each key of a recovery request.
 
@@ -86,8 +88,10 @@ def recovery_places(
         keys: The host's keys from the inventory, in the form that key_recovery accepts.
         host: The host's inventory name.
         other_keys: Items that only say how a key at their location is protected.
+        _patterns: The items of ``keyops_keys`` that have ``match``.
     """
     declared = {normalize_location(item["key"]): item for item in keys}
+    declared = {**_declare_matches(rows, _patterns), **declared}
     options_by_location = dict(declared)
     for item in other_keys:
         protected = {"key": item["key"], **derived_items.select_protection(item)}
@@ -100,6 +104,19 @@ def recovery_places(
             options = derived_items.find_recovery_options(normalize_location(location), options_by_location)
             items.append({**options, "key_id": row["key_id"], "key": location})
     return items
+
+
+def _declare_matches(
+    rows: Sequence[Mapping[str, Any]], patterns: Sequence[Mapping[str, Any]]
+) -> dict[str, Mapping[str, Any]]:
+    """Return, by path, an item for each possible destination that a pattern covers."""
+    matches: dict[str, Mapping[str, Any]] = {}
+    for row in rows if patterns else ():
+        for location in (row.get("requested_place"), *(revision["place"] for revision in row["revisions"])):
+            item = key_patterns.find_item(location, patterns) if location else None
+            if item:
+                matches[normalize_location(location)] = {"key": location, **derived_items.select_protection(item)}
+    return matches
 
 
 def _find_archived_location(row: Mapping[str, Any], declared: Mapping[str, Any], host: str) -> str | None:

@@ -49,6 +49,7 @@ _value:
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from ..module_utils._keys import key_patterns
 from ..plugin_utils._declaration.derived_items import build_removal_item
 from ..plugin_utils._items.declarations import Declaration
 
@@ -75,7 +76,8 @@ def retired_keys(
             else:
                 is_chosen = old["key_id"] in key_ids and row["state"] == "current"
             if is_chosen:
-                removed.append(build_removal_item(old, items.get(row["key"], {"key": row["key"]})))
+                options = items.get(row["key"]) or key_patterns.find_item(row["key"], keys) or {"key": row["key"]}
+                removed.append(build_removal_item(old, options))
     return removed
 
 

@@ -38,6 +38,9 @@ def require_libraries() -> None:
 class KeyopsError(Exception):
     """The base class of all errors."""
 
+    #: The locations of the keys that it is about, if the code that raises it has set them.
+    failed_keys: tuple[str, ...] = ()
+
 
 # --- Options and input ---
 

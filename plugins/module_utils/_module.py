@@ -119,7 +119,8 @@ def run_flow(flow: Callable[[HostTask[Any]], AnyFlowResult], task: HostTask[Any]
         require_libraries()
         return _vault_match.run_guarded(flow, task)
     except KeyopsError as error:
-        return {"msg": str(error), "error_class": type(error).__name__}
+        failed_keys = {"failed_keys": list(error.failed_keys)} if error.failed_keys else {}
+        return {"msg": str(error), "error_class": type(error).__name__, **failed_keys}
     except Exception as error:  # noqa: BLE001 - a defect: report its line, since its message may contain secrets
         if isinstance(error, OSError) and error.errno:  # an errno and a path are not secret
             path = error.filename if isinstance(error.filename, str) else "a file of this task"

@@ -350,6 +350,7 @@ ARCHIVED_KEYS: ArgumentSpec = {
             "place": {"type": "path"},
             "rotation_dir": {"type": "path"},
             "key_owner": {"type": "str", "no_log": False},
+            "match": {"type": "str"},
         },
     },
     **_ARCHIVE_SETTINGS,
@@ -438,6 +439,7 @@ LOST_KEY_INFO_KEYS: ArgumentSpec = {
             **EXISTING_KEY,
             "pin": {"type": "str", "no_log": True},
             "key_owner": {"type": "str", "no_log": False},
+            "match": {"type": "str"},
         },
     },
 }
@@ -458,6 +460,7 @@ INSPECTED_KEYS: ArgumentSpec = {
             "chain": {"type": "path"},
             "fullchain": {"type": "path"},
             "rotation_dir": {"type": "path"},
+            "match": {"type": "str"},
         },
     },
 }

@@ -100,6 +100,12 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
+matches:
+  description: For each item with O(keys[].match), its C(key) and C(match), and the C(count) of its distinct keys.
+  returned: when an item has O(keys[].match)
+  type: list
+  elements: dict
+  version_added: 1.6.0
 recipients:
   description:
     - By the path of each age identity file, the recipients of its archived identities. The one in use is the first.

@@ -60,6 +60,12 @@ options:
         description: The owner of this key, instead of O(key_owner).
         type: str
         version_added: 1.1.0
+      match:
+        description:
+          - A shell pattern, with which O(keys[].key) is a directory whose keys an application generates and prunes.
+          - A missing match counts as lost only if O(places) names it, or if none of the archived matches is left.
+        type: str
+        version_added: 1.6.0
   selection:
     description:
       - Also return RV(requests_to_create). They cover the lost keys, unless other keys are selected here. With

@@ -77,6 +77,10 @@ options:
         description: The directory of the key's successor and predecessors, if it has one, for RV(kept_files).
         type: path
         version_added: 1.1.0
+      match:
+        description: A shell pattern, with which O(keys[].key) is a directory. Each matching file gets a result.
+        type: str
+        version_added: 1.6.0
   search:
     description:
       - Discovers private keys, certificates and CSRs in directories, by content rather than by file name. Also reports
@@ -170,6 +174,10 @@ options:
           rotation_dir:
             description: The directory of the key's successor and predecessors, if it has one.
             type: path
+          match:
+            description: With it, O(search.near_keys[].key) is itself the directory of the keys.
+            type: str
+            version_added: 1.6.0
       passphrases:
         description:
           - Passphrases to try on the PKCS#12 files and encrypted keys that are found, in order to read their public
@@ -987,7 +995,7 @@ ARGUMENT_SPEC = {
                 "type": "list",
                 "elements": "dict",
                 "no_log": False,
-                "options": {**_options.EXISTING_KEY, "rotation_dir": {"type": "path"}},
+                "options": {**_options.EXISTING_KEY, "rotation_dir": {"type": "path"}, "match": {"type": "str"}},
             },
             "passphrases": {
                 "type": "list",

@@ -133,6 +133,11 @@ options:
     type: list
     elements: str
     version_added: 1.6.0
+  _listed_patterns:
+    description: Internal. The directory and C(match) of the host's items that have one. Their files count as listed.
+    type: list
+    elements: str
+    version_added: 1.6.0
 extends_documentation_fragment:
   - keyops.lifecycle.options.agent_files
   - keyops.lifecycle.options.letters
@@ -266,6 +271,7 @@ ARGUMENT_SPEC = {
     "signing_certificate": {"type": "str", "required": True},
     "_reads_policy": {"type": "bool"},
     "_listed_keys": {"type": "list", "elements": "str", "no_log": False},
+    "_listed_patterns": {"type": "list", "elements": "str"},
 }
 
 

@@ -86,21 +86,31 @@ def examine_keys(
     all_facts = keys_to_archive.read_public_facts(items, optional_locations, stores)
     existing = [(item, facts) for item, facts in zip(items, all_facts) if facts]
     keys_to_archive.check_duplicates(existing)
-    subjects = [_build_evidence_subject(item, facts) for item, facts in existing]
+    examined_existing, warnings = examine_existing_keys(task, stores, existing, opened_before)
 
+    remaining = iter(examined_existing)
+    examined = []
+    for item, facts in zip(items, all_facts):
+        examined.append(next(remaining) if facts else _evaluate_missing_key(item, item["key"] in expected_locations))
+    return examined, warnings
+
+
+def examine_existing_keys(
+    task: HostTask[Options],
+    stores: OpenStores,
+    existing: list[tuple[KeyItem, KeyFacts]],
+    opened_before: Iterable[str] = (),
+) -> tuple[list[ExaminedKey], list[str]]:
+    """Evaluate keys whose public facts were read, as ``examine_keys`` does."""
+    subjects = [_build_evidence_subject(item, facts) for item, facts in existing]
     in_stores = stores.collect_certificates()
     # Each call has only some of the keys, and these files may belong to the others.
     findings = Findings(in_stores.certificates, opened=in_stores.opened.union(opened_before))
     gathered = _gather_evidence(task.params, subjects, findings)
 
-    evidence_with_receipts = zip(gathered.evidence, gathered.receipts)
     examined = []
-    for item, facts in zip(items, all_facts):
-        if facts:
-            evidence, receipt = next(evidence_with_receipts)
-            examined.append(_check_sealable(evaluate_key(item, evidence, receipt), stores))
-        else:
-            examined.append(_evaluate_missing_key(item, item["key"] in expected_locations))
+    for (item, _facts), evidence, receipt in zip(existing, gathered.evidence, gathered.receipts):
+        examined.append(_check_sealable(evaluate_key(item, evidence, receipt), stores))
 
     skipped = [*gathered.not_looked_at, *in_stores.not_looked_at]
     warnings = [f"not examined for usage evidence: {text}" for text in skipped]

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from .._errors import AlgorithmUnavailable, KeyUnreadable, OptionError, WrongPassphrase
+from .._errors import AlgorithmUnavailable, KeyNotFound, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
 from .._model import KeyFacts
 from .._protocol.key_archive import KeyItem
 from .._remedies import offer
@@ -49,26 +49,32 @@ def read_public_facts(
     """
     optional = frozenset(optional_locations)
     facts: list[KeyFacts | None] = []
-    errors: list[KeyUnreadable] = []
+    errors: dict[str, KeyopsError] = {}
     for item in items:
         try:
             facts.append(stores.get(item).examine_key(item, item["key"] in optional))
-        except KeyUnreadable as error:
-            errors.append(error)
-
+        except (KeyUnreadable, KeyNotFound) as error:
+            errors[item["key"]] = error
     if not errors:
         return facts
-    if len(errors) == 1:
-        raise errors[0]
 
+    missing = [error for error in errors.values() if isinstance(error, KeyNotFound)]
+    failure = missing[0] if missing else _join_unreadable(list(errors.values()), len(items))
+    failure.failed_keys = tuple(errors)
+    raise failure
+
+
+def _join_unreadable(errors: list[KeyopsError], total: int) -> KeyopsError:
+    if len(errors) == 1:
+        return errors[0]
     messages = "; ".join(str(error) for error in errors[:_MAX_REPORTED_FILES])
     if len(errors) > _MAX_REPORTED_FILES:
         messages += f"; and {len(errors) - _MAX_REPORTED_FILES} more"
-    message = f"{len(errors)} of {len(items)} keys cannot be read: {messages}"
+    message = f"{len(errors)} of {total} keys cannot be read: {messages}"
     for error_class in (WrongPassphrase, AlgorithmUnavailable):
         if all(isinstance(error, error_class) for error in errors):
-            raise error_class(message)
-    raise KeyUnreadable(message)
+            return error_class(message)
+    return KeyUnreadable(message)
 
 
 def is_only_a_copy(container: str | None) -> bool:

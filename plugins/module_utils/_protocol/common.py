@@ -81,3 +81,9 @@ class LogHead(TypedDict):
 
 #: The class and message of an error or refusal that affects one key.
 ErrorRow = TypedDict("ErrorRow", {"class": str, "message": str})
+
+
+class PatternOption(TypedDict, total=False):
+    """The option with which an item's ``key`` is a directory of key files (_keys/key_patterns.py)."""
+
+    match: str | None

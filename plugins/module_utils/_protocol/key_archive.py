@@ -8,11 +8,11 @@ from __future__ import annotations
 from typing import TypedDict
 
 from .challenge import Challenge
-from .common import ErrorRow, ExistingKeyItem, PolicyOptions, RecoveryGroupOptions, StateDirOptions
+from .common import ErrorRow, ExistingKeyItem, PatternOption, PolicyOptions, RecoveryGroupOptions, StateDirOptions
 from .step import Step
 
 
-class KeyItem(ExistingKeyItem):
+class KeyItem(ExistingKeyItem, PatternOption):
     """An item of ``keys``."""
 
     format: str | None
@@ -70,6 +70,14 @@ class Row(TypedDict):
     alarm: bool
     record: int | None
     sealed_key: str | None
+
+
+class MatchRow(TypedDict):
+    """An item of the module's ``matches``."""
+
+    key: str
+    match: str
+    count: int
 
 
 class _OptionalRequest(TypedDict, total=False):
@@ -132,6 +140,15 @@ class Predecessor(TypedDict):
     row: FactsRow
 
 
+class PatternFacts(TypedDict):
+    """What the pattern of one item has matched."""
+
+    rows: list[FactsRow]  # each key once, unless another item has it
+    paths: list[str]  # all regular files
+    others: list[str]  # the links, directories and devices
+    errors: dict[str, ErrorRow]  # by path, or by the pattern if its directory cannot be listed
+
+
 class SigningKeyFacts(TypedDict):
     """A key for the signing register."""
 
@@ -149,6 +166,7 @@ class _OptionalFacts(TypedDict, total=False):
     opened: list[str]  # the digests of the PKCS#12 files whose certificates were evaluated
     receipted: dict[str, str]  # the key IDs that receipts expect at references without a file
     predecessors: list[Predecessor]
+    patterns: list[PatternFacts]  # for the items with ``match``, which have no row
     signing_keys: list[SigningKeyFacts]  # those in ``other_files``
     identities: list[Predecessor]  # the further age identities that no rotation has replaced
     not_in_use: list[str]  # the ``key`` of each item whose file begins with an unsupported age identity

@@ -44,6 +44,7 @@ class _InternalOptions(TypedDict, total=False):
 
     _reads_policy: bool | None
     _listed_keys: list[str] | None
+    _listed_patterns: list[str] | None
 
 
 class Options(StateDirOptions, PolicyOptions, _InternalOptions):

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from .common import ExistingKeyItem, StateDirOptions
+from .common import ExistingKeyItem, PatternOption, StateDirOptions
 from .descriptions import SubjectAndExpiry
 from .step import Step
 
 
-class KeyItem(ExistingKeyItem):
+class KeyItem(ExistingKeyItem, PatternOption):
     """An item of ``keys``."""
 
     pin: str | None

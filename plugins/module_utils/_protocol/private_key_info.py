@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, TypedDict
 
-from .common import ErrorRow, ExistingKeyItem, StateDirOptions
+from .common import ErrorRow, ExistingKeyItem, PatternOption, StateDirOptions
 from .descriptions import CertificateDescription, ChainLink, RequestDescription, UsageDescription
 from .step import Step
 
@@ -23,7 +23,7 @@ TSS2 = "tss2"
 IN_CONFIGURATION = (AGE_EMBEDDED, WIREGUARD)
 
 
-class KeyItem(ExistingKeyItem):
+class KeyItem(ExistingKeyItem, PatternOption):
     """An item of ``keys``."""
 
     format: str | None
@@ -49,7 +49,7 @@ class PassphraseItem(TypedDict):
     passphrase: str
 
 
-class NearKeyItem(ExistingKeyItem):
+class NearKeyItem(ExistingKeyItem, PatternOption):
     """An item of ``search.near_keys``. The host gets only those that are not in files."""
 
     rotation_dir: str | None
@@ -322,6 +322,8 @@ class ReturnValues(TypedDict, total=False):
     kept_files: list[KeptFileRow]
     #: Those of the requested ``waiting`` paths that are gone.
     _taken: list[str]
+    #: The paths of the named keys that a pattern has matched.
+    _matches: list[str]
     #: For each of the requested ``noted`` paths that could be checked, whether it exists.
     _noted: dict[str, bool]
     installed_certificates: list[InstalledCertificateRow]

@@ -3,8 +3,8 @@
 
 """The host side of key_archive, in the steps that the controller requests.
 
-- ``facts``: Report the keys, their usage evidence and any refusals. No key is changed or fully loaded. The receipt of
-  a key that has moved gets its new location.
+- ``facts``: Report the keys, their usage evidence and any refusals, also for the matches of patterns. No key is changed
+  or fully loaded. The receipt of a key that has moved gets its new location.
 - ``seal``: Evaluate the new keys again, validate them fully, seal them to the groups, and answer the possession
   challenges. Only ciphertext and public facts leave the host.
 - ``prove``: Prove possession of refused signing keys, for the signing register (refused_signing_keys.py).
@@ -17,10 +17,11 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from .. import _receipts
 from .._archiving import new_receipts
-from .._archiving.examined_keys import ExaminedKey, examine_keys
+from .._archiving.examined_keys import ExaminedKey, apply_refusals_to_copies, examine_keys
 from .._archiving.keys_to_archive import is_only_a_copy
 from .._archiving.store import open_stores
 from .._errors import KeyopsError, OptionError, SigningAttributeRefused
@@ -36,6 +37,9 @@ from .._stores.location import KeyLocation
 from .._stores.openers.sealing import open_store
 from .._usage import eligibility, explicit_usage
 from .._usage.key_evidence import Evidence
+
+if TYPE_CHECKING:
+    from .._archiving.matched_keys import MatchedKeys
 
 
 def run(task: HostTask[protocol.Options]) -> AnyFlowResult:
@@ -64,7 +68,9 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
     """Examine the task's keys and the old keys that they replaced, and report whether each may be archived."""
     request = task.read_relay(protocol.FACTS)
     state_dir = _receipts.choose_state_dir(task.params["state_dir"])
-    items = task.params["keys"]
+    patterns = [item for item in task.params["keys"] if item.get("match") is not None]
+    items = [item for item in task.params["keys"] if item.get("match") is None]
+    task = replace(task, params={**task.params, "keys": items})
     # Only the location of a key that has a file to itself is an existing path.
     may_be_lost = [item["key"] for item in items if not os.path.exists(KeyLocation.of_item(item).text)]
     expected_by_receipts = _receipts.read_expected_keys(state_dir, may_be_lost)
@@ -90,8 +96,6 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
             key_ids = {key.evidence.facts.key_id for key in examined if key.evidence}
             found = rotated_keys.find_predecessors(items, stores, key_ids)
     _refuse_copies(state_dir, examined, request.get("reserved", {}))
-    if not task.check_mode:
-        _relocate_receipts(state_dir, examined)
 
     predecessors: list[tuple[int, ExaminedKey]] = []
     if found:
@@ -101,7 +105,28 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         warnings += keys.warnings
 
     old_keys = [key for _index, key in predecessors]
-    relay = describe_evidence(examined + old_keys)
+    matched: list[ExaminedKey] = []
+    pattern_facts: list[protocol.PatternFacts] = []
+    if patterns:
+        # Imported here: few tasks have a pattern.
+        from .._archiving import matched_keys
+
+        found_matches = matched_keys.examine(task, patterns, open_store)
+        warnings += found_matches.warnings
+        opened |= found_matches.opened
+        # A certificate next to a matched copy also refuses the declared key.
+        all_copies = apply_refusals_to_copies(examined + found_matches.keys)
+        examined = all_copies[: len(examined)]
+        declared_ids = {key.evidence.facts.key_id for key in examined + old_keys if key.evidence}
+        declared_ids.update(request.get("reserved", {}).values(), expected_by_receipts.values())
+        matched = matched_keys.drop_copies(all_copies[len(examined) :], declared_ids)
+        pattern_facts = _describe_patterns(found_matches, matched)
+    if not task.check_mode:
+        _relocate_receipts(state_dir, examined + matched)
+
+    relay = describe_evidence(examined + old_keys + matched)
+    if patterns:
+        relay["patterns"] = pattern_facts
     if request.get("other_files"):
         # Imported here: only the role archive asks for these.
         from .._archiving import other_signing_keys
@@ -122,6 +147,17 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         entries = relay["predecessors"] if row["key"] in further[index].replaced else relay["identities"]
         entries.append(protocol.Predecessor(index=index, certificate=None, row=row))
     return FlowResult(False, rows[: len(items)], relay=relay, warnings=warnings)
+
+
+def _describe_patterns(found: MatchedKeys, keys: list[ExaminedKey]) -> list[protocol.PatternFacts]:
+    """Return the report on each pattern, with those of these keys that it was the first to match."""
+    reports = []
+    for matches in found.by_pattern:
+        errors = {path: _build_error_row(error) for path, error in matches.errors.items()}
+        reports.append(protocol.PatternFacts(rows=[], paths=matches.paths, others=matches.others, errors=errors))
+    for key in keys:
+        reports[found.pattern_indexes[key.item["key"]]]["rows"].append(build_facts_row(key))
+    return reports
 
 
 def _refuse_copies(state_dir: str, examined: list[ExaminedKey], reserved: Mapping[str, str]) -> None:
@@ -211,8 +247,10 @@ def build_facts_row(key: ExaminedKey) -> protocol.FactsRow:
 
 def describe_error(error: KeyopsError | None) -> ErrorRow | None:
     """Return the class and message of an error, or None if there is no error."""
-    if error is None:
-        return None
+    return None if error is None else _build_error_row(error)
+
+
+def _build_error_row(error: KeyopsError) -> ErrorRow:
     return {"class": type(error).__name__, "message": str(error)}
 
 

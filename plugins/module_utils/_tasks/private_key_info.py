@@ -23,7 +23,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from .. import _receipts
-from .._errors import WrongPin
+from .._errors import FileError, WrongPin
 from .._fs import presence
 from .._host_task import FlowResult, HostTask
 from .._inspection import host_search, key_listing, key_rows
@@ -37,6 +37,7 @@ from .._usage import directory_certificates, evidence_gathering, ssh
 
 def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     """Report the public data of the named keys and of all keys that a search finds, and what they are used for."""
+    task, matches, unlisted = _expand_patterns(task)
     params = task.params
     state_dir = _receipts.choose_state_dir(params["state_dir"])
     ssh_paths = ssh.SshPaths(extra=tuple(params["authorized_keys"]))
@@ -52,8 +53,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     gathered = evidence_gathering.gather(subjects, state_dir, ssh_paths=ssh_paths, findings=findings)
     results = key_rows.build_rows(host, gathered)
 
-    problems = list(host.problems)
+    problems = [*unlisted, *host.problems]
     extra = host_search.build_return_values(searched)
+    if matches:
+        extra["_matches"] = matches
     receipt_problems: Sequence[str] = ()
     if searched:
         problems += searched.findings.not_looked_at
@@ -75,6 +78,30 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[None, protocol.Row]:
     problems += gathered.not_looked_at
     extra["not_looked_at"] = list(dict.fromkeys(problems))
     return FlowResult(False, results, extra=extra)
+
+
+def _expand_patterns(task: HostTask[protocol.Options]) -> tuple[HostTask[protocol.Options], list[str], list[str]]:
+    """Return the task with an item for each match in place of its patterns, their paths, and the listing errors."""
+    patterns = [item for item in task.params["keys"] if item.get("match") is not None]
+    if not patterns:
+        return task, [], []
+    # Imported here, because few tasks have a pattern.
+    from .._keys import key_patterns
+
+    items = [item for item in task.params["keys"] if item.get("match") is None]
+    declared = {_receipts.normalize_location(item["key"]) for item in items}
+    matches = []
+    problems = []
+    for item, pattern in zip(patterns, key_patterns.list_patterns(patterns)):
+        try:
+            paths = pattern.list_matches(declared).files
+        except FileError as error:
+            problems.append(str(error))
+            continue
+        items += [{**item, "key": path, "match": None} for path in paths]
+        declared.update(paths)
+        matches += paths
+    return replace(task, params={**task.params, "keys": items}), matches, problems
 
 
 def _inspect_keys(

@@ -243,7 +243,10 @@ def _require_list(name: str, items: object) -> Sequence[Item]:
 def _locate(item: Item, read_option: ReadOption) -> str | None:
     """Return the identity of the location of an item's key, or None if it has none."""
     key = read_option(item.get("key")) if isinstance(item, Mapping) else None
-    return KeyLocation.parse(str(key)).identity if key else None
+    if not key:
+        return None
+    identity = KeyLocation.parse(str(key)).identity
+    return f"{identity}/{read_option(item['match'])}" if "match" in item else identity
 
 
 def _describe_key(key: object) -> str:

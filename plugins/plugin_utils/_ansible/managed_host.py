@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, Generic, TypeVar
 
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
+from .._ledger.undeclared_keys import Coverage
 from .._log.task_log import TaskLog
 from .host_connection import HostConnection
 from .host_reply import HostReply
@@ -20,7 +21,7 @@ ItemT = TypeVar("ItemT")
 #: Returns the recovery groups of all hosts. The argument is whether the caller has no others (inventory_groups.py).
 ReadGroups = Callable[[bool], Sequence[Mapping[str, Any]]]
 #: Returns the key locations that the inventory declares for a host, including absent ones; None if they are unknown.
-ListLocations = Callable[[str], Collection[str] | None]
+ListLocations = Callable[[str], Collection[Coverage] | None]
 
 
 @dataclass(frozen=True)

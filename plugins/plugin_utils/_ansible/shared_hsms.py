@@ -19,8 +19,10 @@ from ansible import constants as C
 from ...module_utils._errors import OptionError, TokenError
 from ...module_utils._formats.names import escape_controls
 from ...module_utils._fs import file_locks
+from ...module_utils._keys.key_patterns import KeyPattern
 from ...module_utils._remedies import offer
 from ...module_utils._stores.location import KeyLocation
+from .._ledger.undeclared_keys import Coverage
 from .._log import known_heads
 from . import key_lists
 from .ansible_internals import iterate_host_variables
@@ -58,12 +60,12 @@ class DeclaredSharing:
                 keys.update(map(read_item, value))
         return {key for key in keys if key}
 
-    def list_locations(self, host: str) -> list[str] | None:
+    def list_locations(self, host: str) -> list[Coverage] | None:
         """Return the locations of all of a host's items, shared or not; None if they are unknown."""
         items = self._read_items(host)
         if items is None:
             return None
-        return [str(item["key"]) for item in items if "key" in item]
+        return [KeyPattern.of_item(item) or str(item["key"]) for item in items if "key" in item]
 
     def _read_items(self, host: str) -> list[dict[str, object]] | None:
         variables = self._variables
@@ -75,7 +77,7 @@ class DeclaredSharing:
             return []
         try:
             scope = key_lists.open_scope(self._templar, variables)
-            return scope.read_items("keyops_keys", ("key", "shared_hsm", "state"))
+            return scope.read_items("keyops_keys", ("key", "shared_hsm", "state", "match"))
         except OptionError:  # the host's own tasks report it, and without a declaration its keys stay guarded
             return None
 

@@ -6,12 +6,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ...module_utils._formats.record import Record
 from ...module_utils._protocol.common import Diff, TaskResult
-from ...module_utils._protocol.key_archive import Row
+from ...module_utils._protocol.key_archive import MatchRow, Row
 from ...module_utils._remedies import offer
 from .._ansible.failures import Failure
 from .._ansible.outcomes import Outcome
@@ -30,16 +30,20 @@ class Archived(Outcome[Row]):
         recipients: By the ``key`` of each age identity file, the recipients of its archived identities. It is None
             without such a file, because the released result then lacks this member.
         has_only_new_certificates: For each key that has got a record, whether nothing but its certificates is new.
+        matches: What each pattern has matched.
     """
 
     recipients: Mapping[str, list[str]] | None = None
     has_only_new_certificates: Mapping[str, bool] = field(default_factory=dict)
+    matches: Sequence[MatchRow] = ()
 
     def merge(self, later: Archived) -> Archived:
         """Return one outcome for two attempts, without a failure."""
         recipients = {**(self.recipients or {}), **(later.recipients or {})}
         merged = super().merge(later)
-        return replace(merged, recipients=recipients or None, has_only_new_certificates=self.join_changes(later))
+        changes = self.join_changes(later)
+        matches = later.matches or self.matches
+        return replace(merged, recipients=recipients or None, has_only_new_certificates=changes, matches=matches)
 
     def join_changes(self, later: Archived) -> dict[str, bool]:
         """Return ``has_only_new_certificates`` for this attempt and a later one."""
@@ -53,6 +57,8 @@ class Archived(Outcome[Row]):
         result = super().build_result()
         if self.recipients is not None:
             result["recipients"] = dict(self.recipients)
+        if self.matches:
+            result["matches"] = list(self.matches)
         return result
 
 

@@ -196,6 +196,8 @@ def _list_locations(params: Mapping[str, Any]) -> list[str] | None:
 
     locations = set()
     for item in items:
+        if isinstance(item, Mapping) and item.get("match") is not None:  # its keys' locations are not known yet
+            return None
         if isinstance(item, Mapping) and item.get("key"):
             locations.add(_normalize(str(item["key"])))
     if params.get("disks"):

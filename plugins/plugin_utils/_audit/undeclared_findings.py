@@ -19,14 +19,14 @@ from .._host_survey.host_rows import parse_timestamp
 from .._host_survey.survey import HostSurvey
 from .._ledger import standing, undeclared_keys
 from .._ledger.entries import observed_keys
-from .._ledger.undeclared_keys import UndeclaredKey
+from .._ledger.undeclared_keys import Coverage, UndeclaredKey
 from .._vault.contract import Vault
 from . import finding_kinds
 from .fleet_facts import Finding, ObservedVault
 
 
 def add(
-    vault: Vault, observed: ObservedVault, hosts: Sequence[HostSurvey], declared: Mapping[str, Collection[str]]
+    vault: Vault, observed: ObservedVault, hosts: Sequence[HostSurvey], declared: Mapping[str, Collection[Coverage]]
 ) -> ObservedVault:
     """Return the vault's facts with these findings. ``declared`` has the locations of each host's items."""
     audited = [host for host in hosts if not host.problem and host.name in declared]

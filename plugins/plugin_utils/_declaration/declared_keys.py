@@ -17,6 +17,7 @@ from typing import Any
 from ...module_utils import _options
 from ...module_utils._algorithms import NONSIGNING
 from ...module_utils._errors import OptionError
+from ...module_utils._keys import key_patterns
 from ...module_utils._masking import format_option_name
 from ...module_utils._protocol.common import ArgumentSpec
 from ...module_utils._stores.age import item_options as age_options
@@ -24,7 +25,7 @@ from .._ansible import validation
 from .._archive import key_locations
 from .._certificates import issuers
 from .._certificates.issuer_kinds import registry
-from .._items import declarations, key_schema
+from .._items import declarations, key_schema, typed
 from .._items.declarations import Declaration
 from . import option_hints
 
@@ -49,6 +50,11 @@ MODULES = (*_MODULES, "key_certificate")
 _SERVICE_OPTIONS = {"leaf", "chain", "fullchain", "ca_file", "crl_file", "reload", "restart", "verify"}
 #: Options of the module csr that describe the key. In ``request``, they override the item's for the CSR alone.
 _KEY_OPTIONS_OF_CSR = ("key", "usage", "passphrase", "pin")
+#: The options of an item with ``match``. The last four also protect a recovered key.
+_PATTERN_OPTIONS = {
+    *("key", "match", "usage", "accept_declared_usage", "certificates", "key_owner", declarations.ROLE),
+    *("passphrase", "owner", "group", "mode"),
+}
 #: The maximum number of items whose mistakes one message names.
 _MAX_REPORTED_ITEMS = 10
 
@@ -258,8 +264,23 @@ def _check_values(item: Declaration) -> None:
     try:
         item.require_parsed()
         age_options.check(item.options)
+        _check_pattern(item)
     except OptionError as error:
         raise OptionError(f"{item.key}: {error}") from error
+
+
+def _check_pattern(item: Declaration) -> None:
+    """Raise OptionError if an item with ``match`` is invalid, or has an option that would change its keys."""
+    if item.pattern is None:
+        return
+    inapplicable = sorted(item.written.keys() - _PATTERN_OPTIONS)
+    if inapplicable:
+        raise OptionError(
+            f"{', '.join(inapplicable)}: the keys that match selects are only archived and audited; remove that, or "
+            "give such a key an item of its own"
+        )
+    is_vouched_for = typed.is_true(item.options.get("accept_declared_usage"))
+    key_patterns.check({**item.options, "accept_declared_usage": is_vouched_for})
 
 
 def _applies_to_module(item: Declaration, module: str, warn: Warn) -> bool:
@@ -267,6 +288,8 @@ def _applies_to_module(item: Declaration, module: str, warn: Warn) -> bool:
 
     For example, the module csr gets only keys with CSR settings, and only private_key gets keys that are to be absent.
     """
+    if item.pattern:
+        return module in key_schema.OPTIONS["match"].consumers
     if item.is_absent:
         return module == "private_key"
     if module == "key_archive":

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 
 from ...module_utils._formats import age_locations
 from ...module_utils._formats.names import escape_controls, join_first
+from ...module_utils._keys.key_patterns import KeyPattern
 from ...module_utils._receipts import normalize_location
 from ...module_utils._stores.location import KeyLocation
 from .._items.list_advice import DECLARE_ROLE
@@ -19,6 +20,12 @@ _MAX_NAMED_FILES = 10
 
 BEFORE_RECOVERY = "To protect it, declare it before you run recover"
 AFTER_RECOVERY = "To protect it, declare it, and add its passphrase as docs/how-to/change-a-key.md describes"
+
+
+def drop_matches(destinations: Iterable[str], pattern_texts: Iterable[str]) -> list[str]:
+    """Return the destinations that no pattern covers."""
+    patterns = [KeyPattern.parse(text) for text in pattern_texts]
+    return [location for location in destinations if not any(pattern.covers(location) for pattern in patterns)]
 
 
 def list_warnings(host: str, user: str, destinations: Iterable[str], listed: Sequence[str], remedy: str) -> list[str]:

@@ -29,7 +29,7 @@ from typing import Any, NamedTuple
 
 from ...module_utils._algorithms import SIGNING
 from ...module_utils._errors import AlgorithmUnavailable
-from ...module_utils._keys import token_facts
+from ...module_utils._keys import key_patterns, token_facts
 from ...module_utils._protocol import private_key_info as protocol
 from ...module_utils._stores.location import KeyLocation, build_predecessor_name
 from .._disks import volume_reports
@@ -108,6 +108,18 @@ def explain_failure(result: Any) -> str | None:
     return None
 
 
+def _declare_matches(rows: Iterable[object], declared: Sequence[Declaration]) -> dict[str, Declaration]:
+    """Return, by path, a declaration for each of a host's key files that a pattern covers."""
+    patterns = [item.written for item in declared if item.pattern]
+    matches = {}
+    for row in rows if patterns else ():
+        path = host_rows.read_text(row.get("key")) if isinstance(row, Mapping) else None
+        item = key_patterns.find_item(path, patterns) if path else None
+        if path and item:
+            matches[path] = Declaration(item)
+    return matches
+
+
 def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declaration]) -> HostSurvey:
     """Parse a host's successful result of the module private_key_info, skipping and counting malformed entries.
 
@@ -128,7 +140,9 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
         certificates_by_key.setdefault(certificate.key_id, []).append(certificate)
 
     declared_by_path = {host_rows.read_text(item.key) or "": item for item in declared if item.has_key}
+    declared_by_path = {**_declare_matches(result["results"], declared), **declared_by_path}
     shared_paths = [path for path, item in declared_by_path.items() if item.options.get("shared_hsm")]
+    matches = set(reader.read_rows("_matches", _read_compared_path))
 
     def read_location(row: protocol.Row) -> Location:
         """Parse an entry of the ``results`` of private_key_info."""
@@ -137,6 +151,8 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
         key = _read_key(name, row, certificates_by_key, declared_by_path, installed)
         if row.get("key_id") and not key.key_id:
             reader.malformed_count += 1
+        if row["key"] in matches:
+            return replace(key, is_match=True)
         kept_file = kept.get((key.path, key.key_id)) or _find_shared_predecessor(key, shared_paths)
         if kept_file is None or kept_file.kind == protocol.PUBLIC_FILE or key.declared:
             return key
@@ -159,7 +175,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
     public_keys = reader.read(_read_public_keys, result.get("public_keys"))
     volumes = reader.read(volume_reports.parse, result.get("volumes"))
     fips_mode = reader.read(_read_fips_mode, result.get("fips_mode"))
-    taken = reader.read_rows("_taken", _read_taken_path)
+    taken = reader.read_rows("_taken", _read_compared_path)
     noted_files = reader.read(_read_noted_files, result.get("_noted"))
     if reader.problem:
         not_searched.insert(0, NotSearched(Extent.HOST, reader.problem))
@@ -179,7 +195,7 @@ def _read_answer(name: str, result: Mapping[str, Any], declared: Sequence[Declar
     )
 
 
-def _read_taken_path(path: object) -> str:
+def _read_compared_path(path: object) -> str:
     """Return a path unchanged, because it is only compared; raise ValueError if it is not a string."""
     if not isinstance(path, str):
         raise ValueError("not a path")

@@ -54,7 +54,7 @@ def resolve(search: SearchOptions) -> SearchOptions:
     for item in items:
         file = KeyLocation.parse(item["key"]).file
         if file and os.path.isabs(file):
-            paths.append(os.path.dirname(file))
+            paths.append(os.path.dirname(file) if item.get("match") is None else file)
         if item["rotation_dir"]:
             paths.append(item["rotation_dir"])
         if item["passphrase"]:

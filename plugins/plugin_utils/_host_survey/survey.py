@@ -123,6 +123,7 @@ class ObservedKey:
         kept_as: Why the host keeps it on purpose: ``successor``, ``predecessor``, ``export`` or None.
         belongs_to: The ``path`` of the key whose successor or predecessor it is according to the host's records.
         is_named: Whether the task names the key, as the roles do for each present item of ``keyops_keys``.
+        is_match: Whether an item's pattern names it. Only its application can replace it.
         part: The key's number in a file with several keys.
         is_embedded: Whether the key is a block within other text.
         reason_to_keep: Why the host assumes that data may be encrypted to the key; None if it has only signed.
@@ -155,6 +156,7 @@ class ObservedKey:
     kept_as: str | None = None
     belongs_to: str | None = None
     is_named: bool = False
+    is_match: bool = False
     part: int | None = None
     is_embedded: bool = False
     reason_to_keep: str | None = None

@@ -141,7 +141,13 @@ def _explain_unreadable_key(host: str, key: UnreadableKey | NotSearched) -> str:
 
 
 def _list_for_removal(keys: Sequence[IdentifiedKey]) -> Iterator[str]:
-    """Yield one step for the copies that have a file to themselves, and one for each whose file must be kept."""
+    """Yield one step for the matches, one for the other copies with a file to themselves, and one for each other."""
+    matches = [key for key in keys if key.is_match]
+    if matches:
+        remove = _offer_for_copies(f"remove {_join(matches)}", "remove_file", matches)
+        yield f"Make the application start a new key, {remove}, and run this again."
+
+    keys = [key for key in keys if not key.is_match]
     whole_files = [key for key in keys if key.is_in_file and not key.may_share_file]
     if whole_files:
         remove = _offer_for_copies(f"Remove {_join(whole_files)}", "remove_file", whole_files)

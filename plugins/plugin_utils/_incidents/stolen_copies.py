@@ -27,7 +27,7 @@ class HostCopies:
 
     Attributes:
         in_use: The stolen keys in ``keyops_keys``, which a rotation replaces.
-        others: Other copies, including successors and predecessors, which must be removed.
+        others: Other copies, including successors, predecessors and matches of patterns, which must be removed.
         problem: Why the host must be searched again, or None.
         unseen_in_use: The keys in ``keyops_keys`` that the host must be enabled to read. Any of them may be stolen,
             because the vault does not know every location of a signing key.
@@ -61,7 +61,8 @@ def find(found: HostSurvey, key_ids: Collection[str]) -> HostCopies:
     for location in found.locations:
         if isinstance(location, IdentifiedKey):
             if location.key_id in key_ids:
-                (copies.in_use if location.is_named else copies.others).append(location)
+                is_rotated = location.is_named and not location.is_match
+                (copies.in_use if is_rotated else copies.others).append(location)
         elif isinstance(location, UnreadableKey):
             copies.unchecked.append(location)
             if location.needs_library:

@@ -23,6 +23,7 @@ from typing import Any, cast
 from ...module_utils import _options
 from ...module_utils._algorithms import NONSIGNING
 from ...module_utils._errors import OptionError
+from ...module_utils._keys.key_patterns import KeyPattern
 from ...module_utils._stores.location import KeyLocation
 from . import key_schema, short_form, typed, unknown_names
 from .key_schema import DeclaredKey
@@ -95,6 +96,16 @@ class Declaration:
     def location(self) -> KeyLocation:
         """The parsed key reference."""
         return KeyLocation.parse(self.key)
+
+    @property
+    def pattern(self) -> KeyPattern | None:
+        """The files that an item with ``match`` selects. Its ``key`` is then their directory."""
+        return KeyPattern.of_item(self.written)
+
+    @property
+    def coverage(self) -> str | KeyPattern:
+        """The item's pattern if it has one, and otherwise its key reference."""
+        return self.pattern or self.key
 
     @property
     def role(self) -> str | None:

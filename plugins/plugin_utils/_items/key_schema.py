@@ -241,6 +241,15 @@ class DeclaredKey(TypedDict, total=False):
             default="`keyops_key_owner`, or the host's name",
         ),
     ]
+    match: Annotated[
+        str,
+        Option(
+            "A pattern for the [keys that an application generates](usage.md#keys-that-an-application-generates) in "
+            "the directory `key`.",
+            ["key_archive", "private_key_info", "lost_key_info"],
+            "archive",
+        ),
+    ]
     accept_declared_usage: Annotated[
         bool, Option("Trust `usage` for an existing key that has no other usage evidence.", ["key_archive"], "archive")
     ]

@@ -15,12 +15,16 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from ...module_utils._formats import times
+from ...module_utils._keys.key_patterns import KeyPattern
 from ...module_utils._stores import spellings
 from ...module_utils._stores.location import KeyLocation
 from .._vault.contract import Vault
 from . import known_cas, location_notes, member_crls, standing
 from .entries import managed_keys, observed_keys
 from .entries.observed_keys import ObservedKey
+
+#: What an item declares: the location of a key, or a pattern.
+Coverage = str | KeyPattern
 
 #: A daily rotation may still renew a CRL that became due within this time, because a declared key has the same CA.
 _CRL_GRACE = datetime.timedelta(days=1)
@@ -47,7 +51,7 @@ class UndeclaredKey:
 
 
 def read(
-    vault: Vault, host: str, declared: Collection[str], expected: Mapping[str, str] | None = None
+    vault: Vault, host: str, declared: Collection[Coverage], expected: Mapping[str, str] | None = None
 ) -> list[UndeclaredKey]:
     """Return the undeclared keys of a host that is in service.
 
@@ -58,7 +62,9 @@ def read(
     if expected is None:
         expected = location_notes.find_expected_by_host(vault, [host]).get(host, {})
     observed = {}
-    if managed_keys.find_undeclared(vault, host, declared):  # one listing, which is cheaper than the journal
+    if managed_keys.find_undeclared(
+        vault, host, _list_locations(declared)
+    ):  # one listing, which is cheaper than the journal
         observed = observed_keys.read_all(vault, [host])[host]
     keys = select(declared, expected, observed)
     if keys and standing.read_host(vault, host).is_out_of_service:
@@ -67,7 +73,7 @@ def read(
 
 
 def select(
-    declared: Collection[str], expected: Mapping[str, str], observed: Mapping[str, ObservedKey]
+    declared: Collection[Coverage], expected: Mapping[str, str], observed: Mapping[str, ObservedKey]
 ) -> list[UndeclaredKey]:
     """Return those of a host's archived and observed keys that are not declared, without successors and old keys."""
     keys: dict[str, UndeclaredKey] = {}
@@ -80,13 +86,14 @@ def select(
         name = _normalize(text)
         keys.setdefault(name, UndeclaredKey(name)).observed = entry
 
-    matched = set(spellings.match(map(_normalize, declared), keys).values())
-    return [keys[name] for name in sorted(keys) if name not in matched]
+    matched = set(spellings.match(map(_normalize, _list_locations(declared)), keys).values())
+    return [keys[name] for name in sorted(keys) if name not in matched and not _is_match(name, declared)]
 
 
-def is_declared(location: str, declared: Iterable[str]) -> bool:
+def is_declared(location: str, declared: Collection[Coverage]) -> bool:
     """Return whether one of the declared locations covers this one, however each is spelled."""
-    return bool(spellings.match(map(_normalize, declared), [_normalize(location)]))
+    has_own_item = spellings.match(map(_normalize, _list_locations(declared)), [_normalize(location)])
+    return bool(has_own_item) or _is_match(location, declared)
 
 
 def describe_due_crls(vault: Vault, keys: Iterable[UndeclaredKey]) -> dict[str, str]:
@@ -112,6 +119,14 @@ def describe_due_crls(vault: Vault, keys: Iterable[UndeclaredKey]) -> dict[str, 
         if problems:
             descriptions[location] = ", and ".join(problems)
     return descriptions
+
+
+def _list_locations(declared: Iterable[Coverage]) -> list[str]:
+    return [coverage for coverage in declared if isinstance(coverage, str)]
+
+
+def _is_match(location: str, declared: Iterable[Coverage]) -> bool:
+    return any(isinstance(coverage, KeyPattern) and coverage.covers(location) for coverage in declared)
 
 
 def _normalize(location: str) -> str:

@@ -7,7 +7,7 @@
 Read:
 
 1. The host reports its keys, their usage evidence and any refusals, including the keys' predecessors if the task asks
-   for them. A key of one of the agents is an error.
+   for them, and the matches of its patterns (matched_keys.py). A key of one of the agents is an error.
 2. Read the vault's facts about these keys (keys_in_vault.py), and check that its log still has the heads that the
    host's receipts name. A vault that has lost the end of its log, or another vault, causes a warning.
 
@@ -60,6 +60,7 @@ from .._archive import (
     keys_in_vault,
     late_registration,
     lost_keys,
+    matched_keys,
     new_archives,
     refusal_records,
     vault_guard,
@@ -106,6 +107,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
         absent: The locations of the age identities that this run has removed or given up, or would have.
         other_files: The host's other declared key files, with their passphrases. Unknown signing keys are registered.
         optional: By the location of a key that need not exist yet, the warning if it does not.
+        patterns: The items with ``match``, which are not among ``items``.
     """
 
     settings: protocol.ArchiveSettings = field(repr=False)
@@ -117,6 +119,7 @@ class Archiving(KeyJob[protocol.KeyItem]):
     absent: Collection[str] = ()
     other_files: Mapping[str, str | None] = field(default_factory=dict, repr=False)
     optional: Mapping[str, str] = field(default_factory=dict)
+    patterns: Sequence[protocol.KeyItem] = field(default=(), repr=False)
 
 
 def require_usable(host: ManagedHost, settings: RecoveryGroupOptions) -> None:
@@ -145,7 +148,8 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
             remedy = offer("give the key's future path", "correct")
             raise OptionError(f"place: only disk keys have a location that begins with luks:; {remedy}")
     # Keys that are already archived for such an owner can still be requested.
-    refuse_surrounding_whitespace([settings["key_owner"], *(item["key_owner"] for item in job.items)], "key_owner")
+    item_owners = [item["key_owner"] for item in (*job.items, *job.patterns)]
+    refuse_surrounding_whitespace([settings["key_owner"], *item_owners], "key_owner")
     _record_absent_agents(host, settings)
     groups, recipients, layer_warnings = read_groups(settings)
     if placement.expected is None:
@@ -158,7 +162,7 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
 
     with host.log.refusals_recorded("archive", []):
         if not job.owners:  # an import declares no usages
-            _check_policy(job, [item["usage"] for item in job.items], groups, layer_warnings)
+            _check_policy(job, [item["usage"] for item in (*job.items, *job.patterns)], groups, layer_warnings)
         reply = facts
         if reply is None:
             kept = [
@@ -170,7 +174,7 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
                 request["other_files"] = list(job.other_files)
             if job.optional:
                 request["optional"] = list(job.optional)
-            reply = job.call(protocol.FACTS, request)  # 1
+            reply = host.connection.call(protocol.FACTS, request, False, keys=[*job.items, *job.patterns])  # 1
         missing = {row["key"] for row in reply.results if not (row["key_id"] or row["lost"])}.intersection(job.optional)
         if missing:
             return _archive_without(job, missing)
@@ -181,6 +185,11 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
         policy_warnings = _check_policy(job, usages, groups, layer_warnings)
 
     job, rows = _add_further_keys(job, reply.results, reply.relay.get("identities", ()))
+    declared_count = len(rows)
+    pattern_facts = reply.relay.get("patterns", [])
+    matches = matched_keys.list_keys(job.patterns, pattern_facts)
+    job = replace(job, items=[*job.items, *(item for item, _row in matches)])
+    rows += [row for _item, row in matches]
     listed_count = len(rows)
     job, rows = _add_further_keys(job, rows, reply.relay.get("predecessors", ()))
     refuse_agent_keys(rows[len(reply.results) :], groups, recipients)
@@ -223,7 +232,7 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
 
     refusal_warnings = _record_refusals(job, decisions, listed_count, vault_facts, _summarize_warnings(warnings))
     warnings += refusal_warnings
-    refused = _list_refused(decisions[:listed_count])
+    refused = _list_refused(decisions[:declared_count])
     must_fail = bool(refused) and settings["on_refusal"] == "fail"
     # A refused key does not keep the other keys of its file out of the archive.
     refused_locations = [KeyLocation.of_item(job.items[decision.index]) for decision in refused]
@@ -255,9 +264,13 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
             outcome, recipients=age_identities.list_recipients(host.vault, decisions, written, not_in_use)
         )
     if must_fail:
-        return replace(outcome, failure=archive_results.describe_refused_identities(refused))
-    expected = expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
-    return lost_keys.fail_if_any(host, "archive", expected.find_lost(outcome.rows), outcome)  # 8
+        outcome = replace(outcome, failure=archive_results.describe_refused_identities(refused))
+    else:
+        expected = expected.merge_receipts(lost_keys.read_expected_by_receipts(reply))
+        outcome = lost_keys.fail_if_any(host, "archive", expected.find_lost(outcome.rows), outcome)  # 8
+    if not job.patterns:
+        return outcome
+    return matched_keys.report(outcome, job.patterns, pattern_facts, expected.on_host, settings["on_refusal"] == "fail")
 
 
 def _list_shared_locations(host: ManagedHost, rows: Iterable[protocol.FactsRow]) -> list[str]:
@@ -280,7 +293,10 @@ def _register_other_keys(job: Archiving, reported: Iterable[protocol.SigningKeyF
     items: list[protocol.KeyItem] = []
     for key in keys:
         passphrase = job.other_files[key["key"]]
-        items.append({**job.items[0], "key": key["key"], "passphrase": passphrase, "format": None, "pin": None})
+        options = (job.items or job.patterns)[0]
+        items.append(
+            {**options, "key": key["key"], "passphrase": passphrase, "format": None, "pin": None, "match": None}
+        )
     reply = job.sealer.prove(protocol.ProveRequest(key_ids=[key["key_id"] for key in keys]), items)
     return late_registration.register(job.host, keys, reply["proofs"])
 
@@ -313,7 +329,7 @@ def _find_being_destroyed(
 def _archive_without(job: Archiving, missing: Collection[str]) -> Archived:
     """Archive the other keys than some optional ones that do not exist, and warn of these."""
     items = [item for item in job.items if item["key"] not in missing]
-    outcome = archive(replace(job, items=items, optional={})) if items else Archived()
+    outcome = archive(replace(job, items=items, optional={})) if items or job.patterns else Archived()
     return replace(outcome, warnings=[*outcome.warnings, *(job.optional[key] for key in sorted(missing))])
 
 

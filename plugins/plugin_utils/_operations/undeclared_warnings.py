@@ -20,7 +20,7 @@ from .._ansible.host_reply import explain_malformed_reply
 from .._ansible.managed_host import ManagedHost
 from .._items.list_advice import DECLARE_ROLE
 from .._ledger import undeclared_keys
-from .._ledger.undeclared_keys import UndeclaredKey
+from .._ledger.undeclared_keys import Coverage, UndeclaredKey
 from .._vault.open import EmptyVault
 
 _MAX_NAMED_FILES = 3
@@ -29,7 +29,7 @@ _MAX_ERROR_LENGTH = 300
 
 def list_warnings(
     host: ManagedHost,
-    declared: Collection[str],
+    declared: Collection[Coverage],
     found_ids: Collection[str | None],
     recovery_groups: Sequence[Mapping[str, Any]],
     expected: Mapping[str, str] | None,

@@ -31,6 +31,7 @@ class ArchivedValues(FailureValues, total=False):
     """The result of key_archive."""
 
     results: list[key_archive.Row]
+    matches: list[key_archive.MatchRow]
 
 
 class RequestedValues(FailureValues, total=False):

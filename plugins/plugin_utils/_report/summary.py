@@ -15,7 +15,7 @@ from dataclasses import replace
 
 from ...module_utils._errors import KeyLost, QuorumNotReached
 from ...module_utils._formats.names import escape_controls
-from . import failure_lines
+from . import archive_totals, failure_lines
 from .key_outcomes import KeyOutcome, Subject, read_outcomes
 from .play_hosts import Host
 
@@ -37,6 +37,7 @@ def format_summary(hosts: Sequence[Host], steps: Sequence[str], check_mode: bool
     """Return the lines of the summary. An unchanged key has none."""
     keys = read_keys(hosts, steps, explain=True)
     lines = [_format_totals(hosts, keys, steps, check_mode), *format_keys(keys, check_mode, explain=True)]
+    lines += archive_totals.format_lines(hosts, steps)
     next_step = _find_next_step(hosts, keys, check_mode)
     if next_step:
         lines.append(escape_controls(f"Next: {next_step}."))

@@ -53,6 +53,7 @@ from .._items import declarations
 from .._items.declarations import Declaration
 from .._ledger import alarms, holdings, location_notes
 from .._ledger.entries import freezes
+from .._ledger.undeclared_keys import Coverage
 from .._log import event_log, known_heads
 from .._policy import policy_loading
 from .._recoverability.collector import pause_garbage_collector
@@ -231,8 +232,8 @@ def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
     return {"changed": bool(responses) or has_new_checks, "audit": outcome, "reached": reached}
 
 
-def _list_locations(items: Iterable[Declaration]) -> list[str]:
-    return [item.key for item in items if item.has_key]
+def _list_locations(items: Iterable[Declaration]) -> list[Coverage]:
+    return [item.coverage for item in items if item.has_key]
 
 
 def _read_settings(
@@ -301,7 +302,7 @@ def _read_status(
     observed_vault: ObservedVault | None,
     hosts: frozenset[str],
     has_responded: bool,
-    locations: Mapping[str, Sequence[str]],
+    locations: Mapping[str, Sequence[Coverage]],
 ) -> tuple[Status | None, list[str]]:
     """Return a report on which archived keys can be recovered, or None, and messages on why no report could be made.
 

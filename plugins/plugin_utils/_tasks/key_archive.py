@@ -14,6 +14,7 @@ from .._ansible.controller_task import ControllerTask
 from .._ansible.managed_host import Placement
 from .._archive.archive_results import Archived
 from .._archive.sealer import Sealer
+from .._ledger.undeclared_keys import Coverage
 from .._operations import isolation, undeclared_warnings
 from .._operations.archiving import Archiving, archive
 
@@ -22,7 +23,7 @@ def run(
     task: ControllerTask[protocol.Options],
     signing_files: Sequence[str] = (),
     optional: Mapping[str, str] | None = None,
-    declared: Sequence[str] | None = None,
+    declared: Sequence[Coverage] | None = None,
 ) -> TaskResult:
     """Archive the task's keys. If a token fails, archive those in the other stores before the task fails.
 
@@ -40,10 +41,17 @@ def run(
         placement = Placement(task.expected)
         if len(items) < len(all_items):
             placement = Placement(reserved_locations=[item["key"] for item in all_items])
-        sealer = Sealer(host.connection)
-        return archive(
-            Archiving(host, items, task.params, placement, sealer, other_files=others, optional=optional or {})
+        job = Archiving(
+            host,
+            [item for item in items if item.get("match") is None],
+            task.params,
+            placement,
+            Sealer(host.connection),
+            other_files=others,
+            optional=optional or {},
+            patterns=[item for item in items if item.get("match") is not None],
         )
+        return archive(job)
 
     outcome = Archived()
     if all_items or declared is None:

@@ -156,7 +156,8 @@ def _warn_of_unlisted_keys(
     written = [item for item in items if item["key_id"] in written_ids]
     destinations = [KeyLocation.of_item(item).locate_key(item["key_id"]) for item in written]
     user = str(reply.relay["user"])
-    return unlisted_keys.list_warnings(task.host, user, destinations, listed, unlisted_keys.AFTER_RECOVERY)
+    unmatched = unlisted_keys.drop_matches(destinations, task.params.get("_listed_patterns") or ())
+    return unlisted_keys.list_warnings(task.host, user, unmatched, listed, unlisted_keys.AFTER_RECOVERY)
 
 
 def _locate_present(items: Sequence[protocol.KeyItem], rows: Sequence[protocol.Row]) -> dict[str, str]:

@@ -18,11 +18,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from typing import cast
 
 from ...module_utils._discovery import describe
 from ...module_utils._errors import ObjectNotFound, OptionError
 from ...module_utils._formats import age_locations
 from ...module_utils._formats.names import join_first
+from ...module_utils._keys import key_patterns
 from ...module_utils._protocol import lost_key_info as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._recovery import archived_certificates
@@ -66,7 +68,11 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
     """Report for each key location on a host whether its archived key is present, lost, unreadable or replaced."""
     has_requested_locations = task.params["places"] is not None
-    items_by_location = {location_notes.normalize(item["key"]): item for item in task.params["keys"]}
+    own_items = {
+        location_notes.normalize(item["key"]): item for item in task.params["keys"] if item.get("match") is None
+    }
+    matches = _declare_matches(task, own_items)
+    items_by_location = {**own_items, **matches}
     expected, inspected, reply = _inspect_host(task, items_by_location)  # 1, 2
     locations = list(inspected)
     _require_no_mistyped_item(items_by_location, expected, task.params["unlisted_destinations"])
@@ -101,7 +107,8 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
                 "earlier": [archived_id for archived_id in archived_ids if archived_id != key_id],
             }
         )
-    rows = _build_rows(task, states, expected)
+    pruned = set() if has_requested_locations else _find_pruned(task, states, matches)
+    rows = [_describe_pruned(row) if row["key"] in pruned else row for row in _build_rows(task, states, expected)]
 
     unknown_host = None
     if not has_requested_locations and not expected:
@@ -128,6 +135,36 @@ def _compare(task: ControllerTask[protocol.Options]) -> TaskResult:
         "request_problem": _explain_request_problem(task, rows, lost, unknown_host),
         "restore_problem": _explain_restore_problem(task.host, rows, bool(plan.request_ids)),
     }
+
+
+def _declare_matches(task: ControllerTask[protocol.Options], declared: Collection[str]) -> dict[str, protocol.KeyItem]:
+    """Return, by path, an item for each archived or requested key that a pattern covers, and that is not declared."""
+    patterns = [item for item in task.params["keys"] if item.get("match") is not None]
+    if not patterns:
+        return {}
+    matches: dict[str, protocol.KeyItem] = {}
+    for location in map(location_notes.normalize, [*_find_expected(task, declared), *(task.params["places"] or ())]):
+        item = key_patterns.find_item(location, patterns)
+        if item and location not in declared:
+            matches[location] = cast(protocol.KeyItem, item)
+    return matches
+
+
+def _find_pruned(
+    task: ControllerTask[protocol.Options], states: Sequence[protocol.KeyState], matches: Collection[str]
+) -> set[str]:
+    """Return the missing matches of each pattern that still has an archived key. An application never prunes all."""
+    pruned: set[str] = set()
+    for pattern in key_patterns.list_patterns(task.params["keys"]):
+        covered = [state for state in states if state["key"] in matches and pattern.covers(state["key"])]
+        if any(state["state"] == "sound" for state in covered):
+            pruned.update(state["key"] for state in covered if state["state"] == "lost")
+    return pruned
+
+
+def _describe_pruned(row: protocol.Row) -> protocol.Row:
+    advice = "Its application may have pruned it, so it is requested only if you name it in keyops_request_places"
+    return {**row, "named": False, "text": f"{row['text']}. {advice}"}
 
 
 def _choose_owners(

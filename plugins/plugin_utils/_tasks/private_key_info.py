@@ -16,6 +16,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 
 from ...module_utils._errors import VaultForbidden
+from ...module_utils._keys import key_patterns
+from ...module_utils._keys.key_patterns import KeyPattern
 from ...module_utils._protocol import private_key_info as protocol
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.disk_keys import DiskItem
@@ -105,7 +107,7 @@ def _list_undeclared_files(task: ControllerTask[protocol.Options]) -> list[str]:
     """Return the paths of the keys that the vault places on this host, and that the task does not name."""
     if task.vault is None:
         return []
-    named = [item["key"] for item in task.params.get("keys") or ()]
+    named = [KeyPattern.of_item(item) or item["key"] for item in task.params.get("keys") or ()]
     try:
         return [key.file for key in undeclared_keys.read(task.vault, task.host, named) if key.file]
     except VaultForbidden:  # the audit reports that its credential lacks this right
@@ -133,7 +135,8 @@ def _iterate_row_limits(params: protocol.Options) -> Iterator[tuple[str, int]]:
 
     # The keys that the search finds, those on each token, and those that are named.
     token_count = len(params.get("tokens") or ())
-    named_key_count = len(params.get("keys") or ())
+    items = params.get("keys") or ()
+    named_key_count = len(items) + key_patterns.MAX_MATCHES * len(key_patterns.list_patterns(items))
     yield "results", limit * (1 + token_count) + named_key_count
 
     for name in ("certificates", "certificate_requests", "authorized_keys", "not_looked_at", "proposals"):
@@ -141,6 +144,7 @@ def _iterate_row_limits(params: protocol.Options) -> Iterator[tuple[str, int]]:
     yield "receipts", limit * _RECEIPTS_PER_ROW
     yield "kept_files", limit * _KEPT_FILES_PER_ROW
     yield "installed_certificates", named_key_count
+    yield "_matches", named_key_count
     yield "_taken", limit * _KEPT_FILES_PER_ROW
     yield "_noted", limit * _RECEIPTS_PER_ROW
     yield "public_keys", limit * _PUBLIC_KEYS_PER_ROW

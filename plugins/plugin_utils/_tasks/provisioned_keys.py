@@ -7,7 +7,7 @@
 1. Skip the keys of owners who have left, and those that only their role's own call may change (role_items.py).
    Check that keys can be archived.
 2. Run one pass for the keys (_provisioning/provisioning_pass.py), without the missing ones whose items have mistakes or
-   whose certificates could not be obtained (first_pass.py).
+   whose certificates could not be obtained (first_pass.py). Then archive the matches of the patterns.
 3. Record what the status needs, and warn of certificates that are due.
 4. Check and enrol the keys of the disks, which the first call has inspected (_operations/disk_enrolment.py).
 """
@@ -23,15 +23,18 @@ from ...module_utils._errors import OptionError, PolicyRefused, VaultForbidden
 from ...module_utils._formats import times
 from ...module_utils._formats.names import escape_controls
 from ...module_utils._options import KEYS_OPTION_BY_MODULE
-from ...module_utils._protocol import disk_keys
+from ...module_utils._protocol import disk_keys, key_archive
 from ...module_utils._protocol.common import TaskResult
 from ...module_utils._protocol.provisioned_keys import Options
 from ...module_utils._stores.location import KeyLocation
 from .._ansible.controller_task import ControllerTask
 from .._ansible.declared_cas import DeclaredCas
+from .._ansible.failures import Failure
 from .._ansible.host_reply import HostFailed, KeysFailed, add_warnings
 from .._ansible.managed_host import Placement
 from .._ansible.outcomes import ErrorClasses, Outcome
+from .._archive.archive_results import Archived
+from .._archive.sealer import Sealer
 from .._certificates import absent_cas, due_dates, new_ca_keys
 from .._disks import disk_results
 from .._items.declarations import Declaration
@@ -96,8 +99,14 @@ def _run_for_keys(
     host = task.describe_host(connection)
     left_to_roles = role_items.find_skipped(host, connection, task.params, declared, task.expected)
     task = _without_keys(task, list(left_to_roles))
+    patterns = [item for item in task.params["archive"] if item.get("match") is not None]
+    if task.params["archive"]:
+        archiving.require_usable(host, task.params)
+    task = _without_keys(task, [item["key"] for item in patterns])
     provisioned = first_pass.provision(_build_job(task, connection, cas))  # 2
     outcome = provisioned.outcome
+    if patterns and not outcome.fatal:
+        _archive_matches(task, connection, patterns, outcome)
     if not task.check_mode:
         new_ca_keys.remember(outcome.generated.rows)
     if cas is not None:
@@ -140,8 +149,6 @@ def _run_for_keys(
 def _build_job(task: _Task, connection: ProvisioningConnection, cas: DeclaredCas | None) -> Provisioning:
     """Return the input of the pass, in which CSRs wait for the CAs that this run creates on the controller."""
     host = task.describe_host(connection)
-    if task.params["archive"]:
-        archiving.require_usable(host, task.params)
     expected = task.expected
     if expected is None:
         expected = {} if task.vault is None else location_notes.find_expected(task.vault, task.host)
@@ -156,6 +163,28 @@ def _build_job(task: _Task, connection: ProvisioningConnection, cas: DeclaredCas
     may_declare = None if cas is None else cas.may_declare_key
     settings = PassSettings(task.params, Placement(expected), ca_obstacles, _MISTAKES, may_declare)
     return Provisioning(host, connection, items, settings)
+
+
+def _archive_matches(
+    task: _Task, connection: ProvisioningConnection, patterns: Sequence[key_archive.KeyItem], outcome: PassOutcome
+) -> None:
+    """Archive the keys that patterns match, and add that to the outcome of the pass."""
+    placement = Placement(reserved_locations=[item["key"] for item in task.params["archive"]])
+    job = archiving.Archiving(
+        task.describe_host(connection), [], task.params, placement, Sealer(connection), patterns=patterns
+    )
+
+    def archive() -> Archived:
+        try:
+            return archiving.archive(job)
+        finally:
+            connection.send_queued()  # the receipts
+
+    matched = Archived.attempt(archive)
+    earlier = outcome.archived or Archived()
+    failure = Failure.join([part.failure for part in (earlier, matched) if part.failure])
+    outcome.archived = replace(earlier.merge(matched), failure=failure)
+    outcome.errors.update({row["key"]: row["refusal"] for row in matched.rows if row["refusal"] and matched.failure})
 
 
 def _skip_departed(task: _Task, owned: Sequence[declared_owners.OwnedItem]) -> _Task:

@@ -203,7 +203,8 @@ def _check_undeclared_keys(state: RotationState) -> list[str]:
         return []
     found_ids = {row["key_id"] for row in state.progress.results}
     groups = state.params["recovery_groups"] or []
-    return undeclared_warnings.list_warnings(state.host, state.items.locations, found_ids, groups, state.expected)
+    declared = [item.coverage for item in state.items.declared]
+    return undeclared_warnings.list_warnings(state.host, declared, found_ids, groups, state.expected)
 
 
 def _check_undeclared_disks(host: ManagedHost) -> list[str]:

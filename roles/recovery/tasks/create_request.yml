@@ -23,6 +23,7 @@
     state_dir: "{{ keyops_state_dir | default(omit) }}"
     _reads_policy: "{{ not __keyops_is_drill | default(false) }}"  # see recover.yml
     _listed_keys: "{{ omit if __keyops_is_drill | default(false) else __keyops_listed_keys }}"
+    _listed_patterns: "{{ __keyops_listed_patterns }}"
   register: keyops_request
 
 - name: Show what to tell the agents

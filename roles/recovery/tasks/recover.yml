@@ -58,6 +58,7 @@
         # The action reads keyops_policy itself. In the option policy, a policy file that is missing would fail the task.
         _reads_policy: "{{ not __keyops_is_drill | default(false) }}"
         _listed_keys: "{{ __keyops_listed_keys if keyops_recover_keys | default('') == '' and keyops_recover_into | default('') == '' else omit }}"
+        _listed_patterns: "{{ __keyops_listed_patterns }}"
       register: __keyops_recovery
       when: __keyops_has_request | bool
   always:

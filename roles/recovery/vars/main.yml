@@ -7,6 +7,8 @@ __keyops_has_request: "{{ keyops_request_id is defined or __keyops_pending.open_
 # The keys of all lists, also where their names use facts that the play lacks. Tasks read only this variable.
 __keyops_keys: "{{ lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys }}"
 __keyops_listed_keys: "{{ __keyops_keys | selectattr('key', 'defined') | map(attribute='key') | list }}"
+__keyops_patterns: "{{ __keyops_keys | selectattr('key', 'defined') | selectattr('match', 'defined') | list }}"
+__keyops_listed_patterns: "{{ __keyops_patterns | map(attribute='key') | zip(__keyops_patterns | map(attribute='match')) | map('join', '/') | list }}"
 # Check mode does not write a new certificate to the requester's file.
 __keyops_signing_certificate: >-
   {{ (__keyops_requester_certified.results | default([{}]) | first).predicted | default(keyops_requester_certificate) }}
@@ -16,4 +18,4 @@ __keyops_destinations: >-
   {{ __keyops_requested.results | default([])
      | keyops.lifecycle.recovery_places(__keyops_keys | keyops.lifecycle.key_options('key_recovery', keyops_issuer | default({})),
                                         keyops_former_host | default(inventory_hostname, true),
-                                        __keyops_keys | keyops.lifecycle.key_options('private_key')) }}
+                                        __keyops_keys | keyops.lifecycle.key_options('private_key'), __keyops_patterns) }}

@@ -17,7 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.filter.cron_problem import exp
 
 CHECKOUT = Path(__file__).parents[3]
 PAGE = (CHECKOUT / "docs/how-to/schedule-archival.md").read_text()
-(EXAMPLE,) = re.findall(r"^```yaml\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
+EXAMPLE, PATTERN_EXAMPLE = re.findall(r"^```yaml\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
 (PLAY,) = yaml.safe_load(EXAMPLE)
 
 
@@ -33,3 +33,9 @@ def test_each_job_has_a_playbook_and_a_valid_cron_schedule(job: dict) -> None:
     playbook = job["playbook"].removeprefix("keyops.lifecycle.")
     assert (CHECKOUT / "playbooks" / f"{playbook}.yml").is_file()
     assert explain_cron_problem(job["cron"]) == ""
+
+
+def test_the_pattern_is_that_of_the_example_role() -> None:
+    defaults = yaml.safe_load((CHECKOUT / "examples/team/roles/website/defaults/main.yml").read_text())
+    (item,) = yaml.safe_load(PATTERN_EXAMPLE)
+    assert item in defaults["website_keyops_keys"]

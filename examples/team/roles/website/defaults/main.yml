@@ -23,3 +23,9 @@ website_keyops_keys:
   - key: "{{ website_key_dir }}/uploads.key"
     usage: key_agreement
     algorithm: ec-p256
+
+  # The application writes a new key for its exports every month. The nightly job archives each.
+  - key: "{{ website_key_dir }}/exports"
+    match: export-*.pem
+    usage: key_transport
+    accept_declared_usage: true

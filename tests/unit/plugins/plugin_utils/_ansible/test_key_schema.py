@@ -21,6 +21,7 @@ ITEM = {
     "usage": "key_transport",
     "request": {"path": "/mail.csr"},
 }
+DIRECTORY_ITEM = {"key": "/keys", "usage": "key_transport"}
 #: Valid values for the options that the selection itself reads. All others are passed on unread.
 VALUES = {
     "key": "/other.key",
@@ -53,9 +54,10 @@ def select(item, module):
 
 @pytest.mark.parametrize(("name", "module"), OPTIONS_AND_CONSUMERS)
 def test_every_option_reaches_each_of_its_consumers(name, module):
-    selected = select({**ITEM, name: VALUES.get(name, "other")}, module)
+    base = DIRECTORY_ITEM if name == "match" else ITEM
+    selected = select({**base, name: VALUES.get(name, "other")}, module)
     is_overridden = name in ("path", "issuer_id")  # by the request and by the issuer
-    assert (selected == select(ITEM, module)) == is_overridden
+    assert (selected == select(base, module)) == is_overridden
     for item in selected:
         assert set(item) <= read_suboptions(module)
 

@@ -1,0 +1,123 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Report what the patterns of an archiving have matched (the option ``match``; module_utils/_keys/key_patterns.py).
+
+A match that is refused or unreadable stops no other key, and is a failure only after they are archived. One that has
+vanished is a warning, because applications prune their keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+
+from ...module_utils._errors import FormatError
+from ...module_utils._formats.names import escape_controls, join_first
+from ...module_utils._keys import key_patterns
+from ...module_utils._keys.key_patterns import KeyPattern
+from ...module_utils._protocol import key_archive as protocol
+from ...module_utils._protocol.common import ErrorRow
+from ...module_utils._remedies import offer
+from .._ansible.failures import Failure
+from .._ansible.host_reply import explain_malformed_reply
+from .archive_results import Archived
+
+_MAX_NAMED_FILES = 5
+_MAX_EXPLAINED_FILES = 20
+
+
+def list_keys(
+    patterns: Sequence[protocol.KeyItem], reports: Sequence[protocol.PatternFacts]
+) -> list[tuple[protocol.KeyItem, protocol.FactsRow]]:
+    """Return an item and the host's facts for each matched key. A host cannot choose a path outside its patterns."""
+    keys: list[tuple[protocol.KeyItem, protocol.FactsRow]] = []
+    with explain_malformed_reply("its matches"):
+        for item, pattern, report in zip(patterns, key_patterns.list_patterns(patterns), reports, strict=True):
+            rows = report["rows"]
+            if len(rows) > key_patterns.MAX_MATCHES or not all(pattern.covers(row["key"]) for row in rows):
+                raise FormatError(f"they are not those of {pattern.text}")
+            keys += [({**item, "key": row["key"], "match": None}, row) for row in rows]
+    return keys
+
+
+def report(
+    outcome: Archived,
+    patterns: Sequence[protocol.KeyItem],
+    reports: Sequence[protocol.PatternFacts],
+    expected: Mapping[str, str],
+    must_fail: bool,
+) -> Archived:
+    """Return an outcome with the patterns' counts and warnings, and with the failure for their refused files.
+
+    Args:
+        expected: By location, the IDs of the archived keys that the vault had on the host before.
+        must_fail: Whether a refusal is a failure, and not a warning.
+    """
+    rows = list(outcome.rows)
+    present = {row["key"] for row in rows} | {row["key_id"] for row in rows}
+    counts = []
+    warnings = []
+    matched_paths: set[str] = set()
+    for pattern, facts in zip(key_patterns.list_patterns(patterns), reports):
+        counts.append(protocol.MatchRow(key=pattern.directory, match=pattern.names, count=len(facts["rows"])))
+        rows += [_build_unreadable_row(path, error) for path, error in facts["errors"].items()]
+        matched_paths.update(facts["errors"], (row["key"] for row in facts["rows"]))
+        if facts["others"]:
+            others = join_first(facts["others"], _MAX_NAMED_FILES)
+            warnings.append(f"{pattern.text}: not archived, because it is a link or is not a regular file: {others}")
+        if pattern.text not in facts["errors"]:
+            warnings += _warn_of_vanished(pattern, expected, {*present, *facts["paths"]})
+
+    refusals = {row["key"]: row["refusal"] for row in rows if row["refusal"] and row["key"] in matched_paths}
+    failures = [outcome.failure] if outcome.failure else []
+    if refusals and must_fail:
+        failures.insert(0, _describe_refusals(refusals))
+    elif refusals:
+        warnings.append(_describe_refusals(refusals).message)
+    outcome = outcome.add_warnings(map(escape_controls, warnings))
+    return replace(outcome, rows=rows, matches=counts, failure=Failure.join(failures))
+
+
+def _build_unreadable_row(path: str, error: ErrorRow) -> protocol.Row:
+    return protocol.Row(
+        key=path,
+        key_id=None,
+        usage=None,
+        algorithm=None,
+        state="refused",
+        changed=False,
+        refusal=error,
+        alarm=False,
+        record=None,
+        sealed_key=None,
+    )
+
+
+def _warn_of_vanished(pattern: KeyPattern, expected: Mapping[str, str], present: Collection[str | None]) -> list[str]:
+    """Return a warning if archived matches are gone. ``present`` has the paths and the key IDs that the host has."""
+    covered = {path: key_id for path, key_id in expected.items() if pattern.covers(path)}
+    vanished = [path for path, key_id in covered.items() if path not in present and key_id not in present]
+    if not vanished:
+        return []
+    latest_first = vanished[::-1]
+    return [
+        f"{pattern.text}: {len(vanished)} archived key(s) are no longer on the host: "
+        f"{join_first(latest_first, _MAX_NAMED_FILES)}. Their archives stay. To recover one, run the playbook request "
+        "with its path in keyops_request_places"
+    ]
+
+
+def _describe_refusals(refusals: Mapping[str, ErrorRow]) -> Failure:
+    explained = dict(list(refusals.items())[:_MAX_EXPLAINED_FILES])
+    causes = Failure.of_keys(explained)
+    more = f" {len(refusals) - len(explained)} more are in results." if len(refusals) > len(explained) else ""
+    remedy = offer(
+        "If a file was still being written, run again. Move any other away, or narrow the option match", "correct"
+    )
+    message = (
+        f"{len(refusals)} match(es) were not archived, although any others were: {causes.message.rstrip('.')}.{more} "
+        f"{remedy}"
+    )
+    return replace(causes, message=escape_controls(message))

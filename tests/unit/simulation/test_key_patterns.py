@@ -1,0 +1,222 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The playbooks archive, audit and recover the keys that an item's ``match`` selects, and change none."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519
+from faults.outside import key_id
+from plays import story
+from rotation.scheduling import read_objects
+from simulation.player import playbooks
+from simulation.player.runs import Outcome, Run
+from simulation.services import PASSPHRASE
+from simulation.steps import agents
+
+from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import key_patterns
+
+pytestmark = pytest.mark.system
+
+HOST = {"keyops_host": "host1"}
+
+
+class Application:
+    """An application on ``host1``, which writes its keys to a directory that a pattern declares."""
+
+    def __init__(self, simulation) -> None:
+        self.simulation = simulation
+        self.host = simulation.world.add_host()
+        self.directory = self.host.disk / "app"
+        self.directory.mkdir()
+        self.item = {
+            "key": str(self.directory),
+            "match": "enc-*.pem",
+            "usage": "key_agreement",
+            "accept_declared_usage": True,
+        }
+        self.other_items: list[dict] = []
+
+    def write(self, name: str, key=None, passphrase: bytes | None = None) -> Path:
+        key = key or ec.generate_private_key(ec.SECP256R1())
+        encryption = serialization.BestAvailableEncryption(passphrase) if passphrase else serialization.NoEncryption()
+        path = self.directory / name
+        path.touch(0o600)
+        path.write_bytes(key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption))
+        return path
+
+    def run(self, playbook: str, succeeds: bool = True, check_mode: bool = False, **variables: object) -> Outcome:
+        site = self.simulation.world.build_site()
+        site.hosts["host1"]["keyops_keys"] = [self.item, *self.other_items]
+        outcome = playbooks.play(site, Run(playbook, variables, check_mode=check_mode))
+        assert outcome.succeeded == succeeds, outcome.screen + outcome.message
+        return outcome
+
+    def list_archived(self) -> list[str]:
+        """Return the names of the files whose keys the vault has."""
+        records = read_objects(self.simulation.world.vault_path, "records")
+        return sorted(Path(json.loads(record)["place"]).name for record in records)
+
+    def read_files(self) -> dict[str, bytes]:
+        return {path.name: path.read_bytes() for path in self.directory.iterdir()}
+
+    def recover(self, **selection: object) -> Outcome:
+        self.run("request", **HOST, keyops_reason="a test", **selection)
+        agents.exchange_letters(self.simulation, rounds=1)
+        return self.run("recover", **HOST)
+
+
+@pytest.fixture
+def app(simulation) -> Application:
+    return Application(simulation)
+
+
+def read_key(path: Path, passphrase: bytes | None = None):
+    return serialization.load_pem_private_key(path.read_bytes(), passphrase).public_key()
+
+
+@pytest.mark.parametrize("playbook", ["archive", "provision"])
+def test_each_new_match_is_archived_once(app, playbook):
+    app.write("enc-01.pem")
+    app.write("other.pem")
+    app.run(playbook, check_mode=True)
+    app.run(playbook)
+    app.write("enc-02.pem")
+
+    assert "enc-*.pem has matched 2 key(s) on 1 host(s)." in app.run(playbook).screen
+    app.run(playbook)
+    assert app.list_archived() == ["enc-01.pem", "enc-02.pem"]
+
+
+def test_a_missing_directory_is_reported_and_is_no_failure(app):
+    app.directory.rmdir()
+    screen = app.run("archive", keyops_strict=True).screen
+    assert "enc-*.pem has matched 0 key(s) on 1 host(s)." in screen
+    assert "host(s) had nothing to archive" in screen
+    assert not app.directory.exists()
+
+
+@pytest.mark.parametrize("on_refusal", ["fail", "skip"])
+def test_bad_matches_are_named_and_stop_no_other(app, on_refusal):
+    good = app.write("enc-good.pem")
+    signing = app.directory / "enc-signing.pem"
+    story.create_key_and_certificate(signing, app.directory / "signer.crt", "signer", "EC:P-256", "digitalSignature")
+    app.write("enc-ed25519.pem", ed25519.Ed25519PrivateKey.generate())
+    (app.directory / "enc-link.pem").symlink_to(app.write("target.pem"))
+    (app.directory / "enc-half.pem").write_bytes(good.read_bytes()[:90])
+
+    outcome = app.run("archive", on_refusal == "skip", keyops_on_refusal=on_refusal)
+
+    assert app.list_archived() == ["enc-good.pem"]
+    for name in ("signing", "ed25519", "link", "half"):
+        assert f"enc-{name}.pem" in outcome.output
+
+
+def test_a_certificate_of_a_copy_refuses_the_match(app):
+    copy = app.directory / "signer.key"
+    story.create_key_and_certificate(copy, app.directory / "signer.crt", "signer", "EC:P-256", "digitalSignature")
+    shutil.copy(copy, app.directory / "enc-01.pem")
+    app.write("enc-02.pem")
+    app.run("archive", succeeds=False)
+    assert app.list_archived() == ["enc-02.pem"]
+
+
+def test_an_unreadable_certificate_refuses_all_matches(app):
+    app.write("enc-01.pem")
+    broken = app.directory / "broken.crt"
+    story.create_key_and_certificate(app.host.disk / "signer.key", broken, "signer", "EC:P-256", "digitalSignature")
+    broken.write_bytes(broken.read_bytes()[:300])
+    assert "broken.crt" in app.run("archive", succeeds=False).output
+
+
+def test_copies_count_once_and_an_item_of_its_own_wins(app):
+    shutil.copy(app.write("enc-01.pem"), app.directory / "enc-copy.pem")
+    app.other_items.append({"key": str(app.write("enc-jwt.pem")), "usage": "signature", "algorithm": "ec-p256"})
+    assert "has matched 1 key(s)" in app.run("archive").screen
+    assert app.list_archived() == ["enc-01.pem"]
+
+
+def test_too_many_matches_are_refused_unread(app, monkeypatch):
+    monkeypatch.setattr(key_patterns, "MAX_MATCHES", 2)
+    for month in range(3):
+        app.write(f"enc-{month}.pem")
+    assert "matches more than 2 files" in app.run("archive", succeeds=False).output
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"match": "*.pem"}, "needs a fixed beginning"),
+        ({"match": "2027/enc-*.pem"}, "without a directory"),
+        ({"usage": "signature"}, "only archived"),
+        ({"certificate": "/etc/app.crt"}, "only archived and audited"),
+        ({"state": "absent"}, "only archived and audited"),
+    ],
+)
+def test_invalid_patterns_are_refused(app, options, message):
+    app.item.update(options)
+    assert message in app.run("archive", succeeds=False).output
+
+
+def test_a_pruned_match_is_a_warning_and_is_recovered_by_its_path(app):
+    app.item.update(passphrase=PASSPHRASE, mode="0640")
+    old, _new = (app.write(f"enc-0{month}.pem", passphrase=PASSPHRASE.encode()) for month in (1, 2))
+    public_key = read_key(old, PASSPHRASE.encode())
+    app.run("archive")
+    old.unlink()
+
+    assert f"no longer on the host: {old}" in app.run("archive").screen
+    for playbook in ("provision", "rotate", "audit", "status"):
+        assert "keyops_keys__ROLE" not in app.run(playbook).screen
+
+    assert "keyops_keys__ROLE" not in app.recover(keyops_request_places=str(old)).screen
+    assert read_key(old, PASSPHRASE.encode()) == public_key
+    assert old.stat().st_mode & 0o777 == 0o640
+    assert "no longer on the host" not in app.run("archive").screen
+
+
+def test_a_lost_directory_is_requested_without_paths(app):
+    keys = {path: read_key(path) for path in (app.write("enc-01.pem"), app.write("enc-02.pem"))}
+    app.run("archive")
+    shutil.rmtree(app.directory)
+    app.recover()
+    assert {path: read_key(path) for path in keys} == keys
+
+
+def test_no_playbook_changes_a_match(app):
+    app.write("enc-01.pem")
+    files = app.read_files()
+    app.run("provision")
+    app.simulation.world.clock.advance(days=1)
+    app.run("rotate", keyops_rotate_before=app.simulation.world.clock.now().strftime("%Y-%m-%dT%H:%M:%SZ"))
+    app.run("audit")
+    assert app.read_files() == files
+
+
+def test_retire_host_treats_a_match_as_an_archived_key(app):
+    app.write("enc-01.pem")
+    app.run("archive")
+    app.run("retire_host", **HOST, keyops_reason="a test")
+    assert app.read_files() == {}
+    assert app.list_archived() == ["enc-01.pem"]
+
+
+def test_compromise_asks_the_application_to_replace_a_match(app):
+    path = app.write("enc-01.pem")
+    app.run("archive")
+    incident = {"keyops_compromised_keys": [key_id(path)], "keyops_reason": "stolen"}
+
+    assert (
+        f"Make the application start a new key, remove host1:{path}" in app.run("compromise", False, **incident).message
+    )
+    path.unlink()
+    app.write("enc-02.pem")
+    app.run("compromise", **incident)
+    app.run("archive")
