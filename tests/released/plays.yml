@@ -6,7 +6,8 @@ last_release: "19c5962"
 # The private variables and the tasks that a test names, and what takes their place today.
 private_names:
   "TASK [Record the failure]": "TASK [Summarize"
-  __keyops_initialized_tokens: __keyops_provisioned.tokens
+  __keyops_initialized_tokens: keyops_provisioned.tokens
+  __keyops_provisioned: keyops_provisioned
 
 # By release, the tests and scenarios that must fail, because they expect a wrong result or allow no addition.
 differences:

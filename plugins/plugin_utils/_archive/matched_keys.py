@@ -59,19 +59,24 @@ def report(
     present = {row["key"] for row in rows} | {row["key_id"] for row in rows}
     counts = []
     warnings = []
+    unlisted: dict[str, ErrorRow] = {}
     matched_paths: set[str] = set()
     for pattern, facts in zip(key_patterns.list_patterns(patterns), reports):
-        counts.append(protocol.MatchRow(key=pattern.directory, match=pattern.names, count=len(facts["rows"])))
         rows += [_build_unreadable_row(path, error) for path, error in facts["errors"].items()]
+        if pattern.text in facts["errors"]:
+            unlisted[pattern.text] = facts["errors"][pattern.text]
+            continue
+        counts.append(protocol.MatchRow(key=pattern.directory, match=pattern.names, count=len(facts["rows"])))
         matched_paths.update(facts["errors"], (row["key"] for row in facts["rows"]))
         if facts["others"]:
             others = join_first(facts["others"], _MAX_NAMED_FILES)
             warnings.append(f"{pattern.text}: not archived, because it is a link or is not a regular file: {others}")
-        if pattern.text not in facts["errors"]:
-            warnings += _warn_of_vanished(pattern, expected, {*present, *facts["paths"]})
+        warnings += _warn_of_vanished(pattern, expected, {*present, *facts["paths"]})
 
     refusals = {row["key"]: row["refusal"] for row in rows if row["refusal"] and row["key"] in matched_paths}
     failures = [outcome.failure] if outcome.failure else []
+    if unlisted:
+        failures.insert(0, Failure.of_keys(unlisted))
     if refusals and must_fail:
         failures.insert(0, _describe_refusals(refusals))
     elif refusals:

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 from pathlib import Path
 
@@ -22,8 +23,6 @@ from simulation.services import PASSPHRASE
 from simulation.steps import agents
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import key_patterns
-
-pytestmark = pytest.mark.system
 
 HOST = {"keyops_host": "host1"}
 
@@ -147,7 +146,29 @@ def test_too_many_matches_are_refused_unread(app, monkeypatch):
     monkeypatch.setattr(key_patterns, "MAX_MATCHES", 2)
     for month in range(3):
         app.write(f"enc-{month}.pem")
-    assert "matches more than 2 files" in app.run("archive", succeeds=False).output
+    outcome = app.run("archive", succeeds=False, keyops_on_refusal="skip")
+    assert "matches more than 2 files" in outcome.message
+    assert "has matched" not in outcome.screen
+
+
+@pytest.mark.system
+def test_a_night_without_new_keys_reads_each_match_a_fixed_number_of_times(app, monkeypatch):
+    opened = []
+    open_file = os.open
+    monkeypatch.setattr(
+        os, "open", lambda path, *args, **options: opened.append(path) or open_file(path, *args, **options)
+    )
+
+    def count_reads(size):
+        for month in range(size):
+            app.write(f"enc-{size}-{month}.pem")
+        app.run("archive")
+        opened.clear()
+        app.run("archive")
+        return sum("enc-" in str(path) for path in opened)
+
+    for_three = count_reads(3)
+    assert 0 < count_reads(27) <= 10 * for_three
 
 
 @pytest.mark.parametrize(
@@ -165,6 +186,7 @@ def test_invalid_patterns_are_refused(app, options, message):
     assert message in app.run("archive", succeeds=False).output
 
 
+@pytest.mark.system
 def test_a_pruned_match_is_a_warning_and_is_recovered_by_its_path(app):
     app.item.update(passphrase=PASSPHRASE, mode="0640")
     old, _new = (app.write(f"enc-0{month}.pem", passphrase=PASSPHRASE.encode()) for month in (1, 2))
@@ -182,6 +204,7 @@ def test_a_pruned_match_is_a_warning_and_is_recovered_by_its_path(app):
     assert "no longer on the host" not in app.run("archive").screen
 
 
+@pytest.mark.system
 def test_a_lost_directory_is_requested_without_paths(app):
     keys = {path: read_key(path) for path in (app.write("enc-01.pem"), app.write("enc-02.pem"))}
     app.run("archive")
@@ -190,6 +213,7 @@ def test_a_lost_directory_is_requested_without_paths(app):
     assert {path: read_key(path) for path in keys} == keys
 
 
+@pytest.mark.system
 def test_no_playbook_changes_a_match(app):
     app.write("enc-01.pem")
     files = app.read_files()
@@ -200,6 +224,7 @@ def test_no_playbook_changes_a_match(app):
     assert app.read_files() == files
 
 
+@pytest.mark.system
 def test_retire_host_treats_a_match_as_an_archived_key(app):
     app.write("enc-01.pem")
     app.run("archive")
@@ -208,6 +233,7 @@ def test_retire_host_treats_a_match_as_an_archived_key(app):
     assert app.list_archived() == ["enc-01.pem"]
 
 
+@pytest.mark.system
 def test_compromise_asks_the_application_to_replace_a_match(app):
     path = app.write("enc-01.pem")
     app.run("archive")
