@@ -24,11 +24,13 @@ from simulation.clock import Clock
 from simulation.faults import Play
 from simulation.player import playbooks
 from simulation.runner import Simulation
-from simulation.steps import STEPS
+from simulation.steps import STEPS, application
 
 #: Each history has these subjects, and each other one with this probability.
 _PERMANENT_SUBJECTS = ("routine",)
 _SUBJECT_PROBABILITY = 0.55
+#: How many histories end with the application's steps.
+_APPLICATION_PROBABILITY = 0.3
 #: The factor for the weights of the steps that have the subject of the start.
 _EMPHASIS = 2
 #: A file system in memory makes the product's many calls of fsync cheap.
@@ -58,11 +60,12 @@ class Result:
 def draw(seed: str, length: int, parent: Path | None = None) -> Result:
     """Prepare the seed's start, take random steps, and then follow the remedies. The world is in ``parent``.
 
-    ``length`` counts the steps between ``fleet`` and ``repair``, including those that prepare the start.
+    ``length`` counts the steps between ``fleet`` and ``repair``, including those that prepare the start,
+    but not the application's, which follow the others.
     """
     start = choose_start(seed)
     chance = random.Random(seed)
-    subjects = sorted({step.subject for step in STEPS.values()})
+    subjects = sorted({step.subject for step in STEPS.values()} - {application.SUBJECT})
     chosen = [subject for subject in subjects if chance.random() < _SUBJECT_PROBABILITY]
     if "tokens" in chosen and tokens.explain_missing_library():
         chosen.remove("tokens")
@@ -85,6 +88,9 @@ def draw(seed: str, length: int, parent: Path | None = None) -> Result:
                 (name,) = chance.choices(list(weights), list(weights.values()))
             take_step(simulation, name, Choices(chance, latest=latest), result)
             latest.update(result.commands[-1].arguments)
+        if has_application(seed):
+            for name in application.SEQUENCE:
+                take_step(simulation, name, Choices(chance), result)
         take_step(simulation, "repair", Choices(chance), result)
 
     return _simulate(take_steps, playbooks.play, Clock(), parent)
@@ -94,6 +100,11 @@ def choose_start(seed: str) -> starts.Start:
     """Return the seed's start, if this machine can prepare it."""
     start = starts.get_start(seed)
     return starts.SCRATCH if start.needs_tokens and tokens.explain_missing_library() else start
+
+
+def has_application(seed: str) -> bool:
+    """Return whether the seed's history takes the application's steps."""
+    return random.Random(f"{seed} application").random() < _APPLICATION_PROBABILITY
 
 
 def prepare(simulation: Simulation, start: starts.Start, chance: random.Random, result: Result) -> None:

@@ -515,7 +515,7 @@ class Ledger:
         if content not in self._parsed:
             key = None
             has_signing_mark = False
-            block = re.search(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)", content)
+            block = re.search(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----([^-]+)-----END", content)
             if block:
                 key = services.load_private_key(content)
                 has_signing_mark = _SIGNING_MARK in base64.b64decode(block[1])

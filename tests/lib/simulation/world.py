@@ -9,6 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from simulation import pki, token_reader
+from simulation.application import Application
 from simulation.clock import Clock
 from simulation.hosts import TOKEN_KEYS, Host, is_for_decryption
 from simulation.mesh import Mesh
@@ -32,7 +33,7 @@ class World:
     """A small fleet in one directory.
 
     Attributes:
-        hosts: The hosts in the inventory, except the CA's, the mesh's and the station.
+        hosts: The hosts in the inventory, except the CA's, the mesh's, the application's and the station.
         machines: Every host that exists, in the inventory or not.
         stale_entries: By the name of a host whose machine is switched off, the host that has taken over its address.
         variables: Further variables of the group ``all``.
@@ -44,6 +45,7 @@ class World:
         shared_token: The network HSM, if the fleet has one.
         mesh: The private CA that the inventory declares and its members, if there is one.
         staff: The people whose keys a station generates, if there is one.
+        application: The application that generates its own keys, if there is one.
         key_layout: A value of ``KEY_LAYOUTS``, or None if all items are in ``keyops_keys``.
     """
 
@@ -61,6 +63,7 @@ class World:
         self.shared_token: Token | None = None
         self.mesh: Mesh | None = None
         self.staff: Staff | None = None
+        self.application: Application | None = None
         self.key_layout: tuple[str, str] | None = None
         self.is_post_quantum = False
         self.policy = Policy()
@@ -130,9 +133,16 @@ class World:
         self.policy.allows_delivery_of_signing_keys = True
         return self.staff
 
+    def add_application(self) -> Application:
+        """Install an application's host, and put it into the inventory."""
+        self.application = Application(self.directory)
+        self.machines.append(self.application.host)
+        return self.application
+
     def list_all_hosts(self) -> list[Host]:
-        """Return ``hosts``, those of the mesh, and the station."""
-        return self.hosts + (self.mesh.hosts if self.mesh else []) + ([self.staff.station] if self.staff else [])
+        """Return ``hosts``, those of the mesh, the station, and the application's host."""
+        hosts = self.hosts + (self.mesh.hosts if self.mesh else []) + ([self.staff.station] if self.staff else [])
+        return hosts + ([self.application.host] if self.application else [])
 
     def find_host(self, name: str) -> Host | None:
         """Return the host of this name in the inventory."""

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from simulation.checks import (
     agents,
+    application,
     certificate_status,
     clocks,
     deliveries,
@@ -128,6 +129,9 @@ ALL = (
     mesh.check_offline_root_is_not_missed,
     roles.check_other_runs_keep_the_names,
     roles.check_own_call_applies_the_names,
+    application.check_good_matches_are_archived,
+    application.check_signing_matches_are_not_archived,
+    application.check_matches_are_unchanged,
     remedies.check_each_failure_has_a_remedy,
 )
 #: A controller with a wrong clock cannot know what is due, and so cannot keep these. clocks.py has what it must keep.

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from simulation.steps import (
     agents,
+    application,
     backups,
     cas,
     clocks,
@@ -40,6 +41,7 @@ from simulation.steps.registry import STEPS
 __all__ = [
     "STEPS",
     "agents",
+    "application",
     "backups",
     "cas",
     "clocks",
