@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from .._errors import AlgorithmUnavailable, KeyNotFound, KeyopsError, KeyUnreadable, OptionError, WrongPassphrase
+from .._formats.names import join_first
 from .._model import KeyFacts
 from .._protocol.key_archive import KeyItem
 from .._remedies import offer
@@ -44,8 +45,8 @@ def read_public_facts(
     """Return each key's ID, algorithm and usage, or None for a missing key whose path or URI is optional.
 
     Raises:
-        KeyUnreadable, WrongPassphrase: The message names every such file, since users often have many.
-        KeyNotFound, OptionError: Raised for the first such item.
+        KeyNotFound, KeyUnreadable, WrongPassphrase: The message names every such file, since users often have many.
+        OptionError: Raised for the first such item.
     """
     optional = frozenset(optional_locations)
     facts: list[KeyFacts | None] = []
@@ -58,10 +59,17 @@ def read_public_facts(
     if not errors:
         return facts
 
-    missing = [error for error in errors.values() if isinstance(error, KeyNotFound)]
-    failure = missing[0] if missing else _join_unreadable(list(errors.values()), len(items))
+    missing = {key: error for key, error in errors.items() if isinstance(error, KeyNotFound)}
+    failure = _join_missing(missing) if missing else _join_unreadable(list(errors.values()), len(items))
     failure.failed_keys = tuple(errors)
     raise failure
+
+
+def _join_missing(errors: dict[str, KeyNotFound]) -> KeyopsError:
+    first, *others = errors
+    if not others:
+        return errors[first]
+    return KeyNotFound(f"{errors[first]}. Also missing: {join_first(others, _MAX_REPORTED_FILES)}")
 
 
 def _join_unreadable(errors: list[KeyopsError], total: int) -> KeyopsError:

@@ -27,8 +27,8 @@ class Matches:
     """What one pattern has matched, apart from its readable keys.
 
     Attributes:
-        paths: All regular files.
-        others: The links, directories and devices.
+        paths: All files that may have a private key.
+        others: The links, directories and devices, and the files with only public data.
         errors: By the path of a file, or by the pattern itself, why it cannot be read.
     """
 
@@ -53,9 +53,12 @@ class MatchedKeys:
     warnings: list[str] = field(default_factory=list)
 
 
-def examine(task: HostTask[Options], patterns: Sequence[KeyItem], open_store: StoreOpener) -> MatchedKeys:
-    """List and examine the matches of these items. The task's ``keys`` are the others."""
+def examine(
+    task: HostTask[Options], patterns: Sequence[KeyItem], unmatched: Iterable[str], open_store: StoreOpener
+) -> MatchedKeys:
+    """List and examine the matches of these items, without the task's other keys and the locations ``unmatched``."""
     declared = {normalize_location(item["key"]) for item in (*task.params["keys"], *task.params["other_keys"])}
+    declared.update(map(normalize_location, unmatched))
     found = MatchedKeys()
     existing: list[tuple[KeyItem, KeyFacts]] = []
     subtask = replace(task, params={**task.params, "keys": list(patterns)})

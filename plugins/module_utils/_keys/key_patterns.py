@@ -18,12 +18,15 @@ from typing import Any
 
 from .._algorithms import NONSIGNING
 from .._errors import FileError, OptionError
+from .._fs import safe_files
 from .._remedies import offer
 from .._stores.location import KeyLocation
+from . import pem
 
 #: The maximum number of names in a directory that one pattern may match.
 MAX_MATCHES = 2000
 
+_PUBLIC_LABELS = frozenset(("PUBLIC KEY", "RSA PUBLIC KEY", "CERTIFICATE", "CERTIFICATE REQUEST"))
 _WILDCARD = re.compile(r"[*?\[]")
 
 
@@ -32,7 +35,7 @@ class Listing:
     """The paths that a pattern matches, in the order of their names.
 
     Attributes:
-        others: The links, directories and devices, which are not opened.
+        others: The links, directories and devices, which are not opened, and the files with only public data.
     """
 
     files: list[str] = field(default_factory=list)
@@ -87,7 +90,8 @@ class KeyPattern:
         except OSError as error:
             remedy = offer("with match, key must be a directory that the task's user can read", "correct")
             raise FileError(f"{self.directory}: {error.strerror}; {remedy}") from None
-        return Listing(sorted(listing.files), sorted(listing.others))
+        public_files = set(filter(_has_only_public_data, listing.files))
+        return Listing(sorted(set(listing.files) - public_files), sorted([*listing.others, *public_files]))
 
     def _require_within_limit(self, listing: Listing) -> None:
         if len(listing.files) + len(listing.others) > MAX_MATCHES:
@@ -130,3 +134,13 @@ def find_item(location: str, items: Iterable[Mapping[str, Any]]) -> dict[str, An
 
 def _is_declared(path: str, declared: Collection[str]) -> bool:
     return path in declared or KeyLocation.parse(path).without_rotation_suffix in declared
+
+
+def _has_only_public_data(path: str) -> bool:
+    """Return whether a file has complete public keys, certificates or CSRs in PEM, and no other block."""
+    try:
+        content = safe_files.read_file(path)
+    except FileError:  # reading it as a key reports the cause
+        return False
+    blocks = list(pem.split(content))
+    return bool(blocks) and all(block.is_complete and block.label in _PUBLIC_LABELS for block in blocks)

@@ -90,6 +90,8 @@ class _OptionalRequest(TypedDict, total=False):
     other_files: list[str]
     #: The locations of those of the step's own keys that need not exist yet.
     optional: list[str]
+    #: The locations of the items that are not in this step. No pattern matches them.
+    unmatched: list[str]
 
 
 class FactsRequest(_OptionalRequest):
@@ -145,7 +147,7 @@ class PatternFacts(TypedDict):
 
     rows: list[FactsRow]  # each key once, unless another item has it
     paths: list[str]  # all regular files
-    others: list[str]  # the links, directories and devices
+    others: list[str]  # the links, directories and devices, and the files with only public data
     errors: dict[str, ErrorRow]  # by path, or by the pattern if its directory cannot be listed
 
 

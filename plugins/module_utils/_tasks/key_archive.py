@@ -111,7 +111,7 @@ def _gather_facts(task: HostTask[protocol.Options]) -> FlowResult[protocol.Facts
         # Imported here: few tasks have a pattern.
         from .._archiving import matched_keys
 
-        found_matches = matched_keys.examine(task, patterns, open_store)
+        found_matches = matched_keys.examine(task, patterns, request.get("unmatched", ()), open_store)
         warnings += found_matches.warnings
         opened |= found_matches.opened
         # A certificate next to a matched copy also refuses the declared key.

@@ -26,6 +26,14 @@ from .archive_results import Archived
 
 _MAX_NAMED_FILES = 5
 _MAX_EXPLAINED_FILES = 20
+#: By error class, what to do about a match. It is empty if the error's own message is enough.
+_REMEDIES = {
+    "WrongPassphrase": "Correct the item's passphrase; a scheduled job may need it in its environment_file",
+    "KeyUnreadable": "If a file was still being written, run again",
+    "DeclaredUsageOnlyRefused": "",
+    "EvidenceNotReadable": "",
+}
+_OTHER_REMEDY = "Move a file that must not be archived out of the pattern, or narrow the option match"
 
 
 def list_keys(
@@ -66,12 +74,16 @@ def report(
         if pattern.text in facts["errors"]:
             unlisted[pattern.text] = facts["errors"][pattern.text]
             continue
-        counts.append(protocol.MatchRow(key=pattern.directory, match=pattern.names, count=len(facts["rows"])))
+        count = len(facts["rows"]) + len(facts["errors"])
+        counts.append(protocol.MatchRow(key=pattern.directory, match=pattern.names, count=count))
         matched_paths.update(facts["errors"], (row["key"] for row in facts["rows"]))
         if facts["others"]:
             others = join_first(facts["others"], _MAX_NAMED_FILES)
-            warnings.append(f"{pattern.text}: not archived, because it is a link or is not a regular file: {others}")
+            warnings.append(
+                f"{pattern.text}: not archived, because it is a link, or no file with a private key: {others}"
+            )
         warnings += _warn_of_vanished(pattern, expected, {*present, *facts["paths"]})
+        warnings += _warn_of_overwritten(facts["rows"], expected, present)
 
     refusals = {row["key"]: row["refusal"] for row in rows if row["refusal"] and row["key"] in matched_paths}
     failures = [outcome.failure] if outcome.failure else []
@@ -114,15 +126,27 @@ def _warn_of_vanished(pattern: KeyPattern, expected: Mapping[str, str], present:
     ]
 
 
+def _warn_of_overwritten(
+    rows: Sequence[protocol.FactsRow], expected: Mapping[str, str], present: Collection[str | None]
+) -> list[str]:
+    """Return a warning if archived matches have given way to other keys. Their paths no longer select them."""
+    former = {row["key"]: expected[row["key"]] for row in rows if row["key"] in expected}
+    gone = [f"{path} was {key_id}" for path, key_id in former.items() if key_id not in present]
+    if not gone:
+        return []
+    return [
+        f"{len(gone)} archived key(s) were overwritten: {join_first(gone, _MAX_NAMED_FILES)}. Their archives stay. To "
+        "recover one, request it with keyops_request_key_ids, and recover it with keyops_recover_into, which needs "
+        "a passphrase of its own"
+    ]
+
+
 def _describe_refusals(refusals: Mapping[str, ErrorRow]) -> Failure:
-    explained = dict(list(refusals.items())[:_MAX_EXPLAINED_FILES])
-    causes = Failure.of_keys(explained)
-    more = f" {len(refusals) - len(explained)} more are in results." if len(refusals) > len(explained) else ""
-    remedy = offer(
-        "If a file was still being written, run again. Move any other away, or narrow the option match", "correct"
-    )
-    message = (
-        f"{len(refusals)} match(es) were not archived, although any others were: {causes.message.rstrip('.')}.{more} "
-        f"{remedy}"
-    )
-    return replace(causes, message=escape_controls(message))
+    explained = list(refusals.items())[:_MAX_EXPLAINED_FILES]
+    causes = Failure.of_keys({path: {**error, "message": error["message"].rstrip(".")} for path, error in explained})
+    sentences = [f"{len(refusals)} match(es) were not archived: {causes.message}"]
+    if len(refusals) > len(explained):
+        sentences.append(f"{len(refusals) - len(explained)} more are in results")
+    remedies = dict.fromkeys(_REMEDIES.get(error["class"], _OTHER_REMEDY) for error in refusals.values())
+    sentences += [offer(remedy, "correct") for remedy in remedies if remedy]
+    return replace(causes, message=escape_controls(". ".join(sentences)))

@@ -174,6 +174,8 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
                 request["other_files"] = list(job.other_files)
             if job.optional:
                 request["optional"] = list(job.optional)
+            if job.patterns:
+                request["unmatched"] = list(placement.reserved_locations)
             reply = host.connection.call(protocol.FACTS, request, False, keys=[*job.items, *job.patterns])  # 1
         missing = {row["key"] for row in reply.results if not (row["key_id"] or row["lost"])}.intersection(job.optional)
         if missing:

@@ -6,11 +6,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 
 from ...module_utils._protocol import key_archive as protocol
 from ...module_utils._protocol.common import TaskResult
 from .._ansible.controller_task import ControllerTask
+from .._ansible.failures import Failure
 from .._ansible.managed_host import Placement
 from .._archive.archive_results import Archived
 from .._archive.sealer import Sealer
@@ -54,7 +56,11 @@ def run(
         return archive(job)
 
     outcome = Archived()
-    if all_items or declared is None:
+    patterns = [item for item in all_items if item.get("match") is not None]
+    if 0 < len(patterns) < len(all_items):
+        outcome = Archived.attempt(lambda: isolation.run_by_store(Archived, all_items, archive_some))
+        outcome = _add_matches_after_failure(outcome, lambda: archive_some(patterns))
+    elif all_items or declared is None:
         outcome = isolation.run_by_store(Archived, all_items, archive_some)
     if declared is not None:
         found_ids = {row["key_id"] for row in outcome.rows if row["state"] != "lost"}
@@ -64,3 +70,12 @@ def run(
     if outcome.lost_keys:
         return outcome.report()
     return outcome.build_result()
+
+
+def _add_matches_after_failure(outcome: Archived, archive_matches: Callable[[], Archived]) -> Archived:
+    """Archive the matches alone if a listed key has stopped the task, since their application may soon prune them."""
+    if outcome.failure is None or outcome.matches or outcome.failure.is_any_of(*isolation.HOST_WIDE):
+        return outcome
+    matched = Archived.attempt(archive_matches)
+    failures = [part.failure for part in (outcome, matched) if part.failure]
+    return replace(outcome.merge(matched), failure=Failure.join(failures), further_values=outcome.further_values)

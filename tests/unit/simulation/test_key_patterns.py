@@ -142,6 +142,50 @@ def test_copies_count_once_and_an_item_of_its_own_wins(app):
     assert app.list_archived() == ["enc-01.pem"]
 
 
+@pytest.mark.parametrize("exists", [False, True], ids=["missing", "refused"])
+def test_a_listed_key_that_fails_stops_no_match(app, exists):
+    app.write("enc-01.pem")
+    listed = [app.directory / name for name in ("enc-listed.pem", "second.key")]
+    for path in listed:
+        app.other_items.append({"key": str(path), "usage": "key_agreement"})
+        if exists:
+            app.write(path.name)
+
+    outcome = app.run("archive", succeeds=False)
+
+    assert app.list_archived() == ["enc-01.pem"]
+    assert all(str(path) in outcome.message for path in listed)
+
+
+def test_a_pattern_in_the_option_key_is_explained(app):
+    app.item["key"] += "/" + app.item.pop("match")
+    assert "give its directory as key and the rest as match" in app.run("archive", succeeds=False).message
+
+
+def test_a_wrong_passphrase_is_blamed_on_the_item(app):
+    app.write("enc-01.pem", passphrase=PASSPHRASE.encode())
+    app.item["passphrase"] = "another passphrase"
+    outcome = app.run("archive", succeeds=False)
+    assert "Correct the item's passphrase" in outcome.message
+    assert "Move" not in outcome.message
+    assert "has matched 1 key(s)" in outcome.screen
+
+
+def test_an_overwritten_match_is_named_with_its_id(app):
+    former = key_id(app.write("enc-01.pem"))
+    app.run("archive")
+    app.write("enc-01.pem")
+    assert f"enc-01.pem was {former}" in app.run("archive").screen
+    assert "overwritten" not in app.run("archive").screen
+
+
+def test_a_public_key_that_matches_is_only_a_warning(app):
+    public_key = story.openssl("pkey", "-pubout", "-in", app.write("enc-01.pem"))
+    (app.directory / "enc-01.pub.pem").write_bytes(public_key)
+    assert "enc-01.pub.pem" in app.run("archive").screen
+    assert app.list_archived() == ["enc-01.pem"]
+
+
 def test_too_many_matches_are_refused_unread(app, monkeypatch):
     monkeypatch.setattr(key_patterns, "MAX_MATCHES", 2)
     for month in range(3):

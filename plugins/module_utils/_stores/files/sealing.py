@@ -41,6 +41,9 @@ class KeyFiles(SealingStore):
         if reference.is_pkcs12(item["key"]):
             raise KeyNotFound(f"{item['key']}: there is no such file; remove it from keys if it is already archived")
         remedy = offer("generate it with private_key or the playbook provision", "run", playbook="provision")
+        if "*" in item["key"]:
+            pattern = offer("If that is meant as a pattern, give its directory as key and the rest as match", "correct")
+            raise KeyNotFound(f"{item['key']}: there is no key. {pattern}. Otherwise {remedy}")
         raise KeyNotFound(f"{item['key']}: there is no key; {remedy}")
 
     def examine_certificates(self) -> Findings:
