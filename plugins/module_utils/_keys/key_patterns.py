@@ -127,9 +127,14 @@ def find_item(location: str, items: Iterable[Mapping[str, Any]]) -> dict[str, An
     for item in items:
         pattern = KeyPattern.of_item(item)
         if pattern and pattern.covers(location):
-            options = {name: value for name, value in item.items() if name != "match"}
-            return {**options, "key": location}
+            return build_item(location, item)
     return None
+
+
+def build_item(location: str, pattern_item: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the item for one match of a pattern's item."""
+    options = {name: value for name, value in pattern_item.items() if name != "match"}
+    return {**options, "key": location}
 
 
 def _is_declared(path: str, declared: Collection[str]) -> bool:

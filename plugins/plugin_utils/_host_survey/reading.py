@@ -110,13 +110,13 @@ def explain_failure(result: Any) -> str | None:
 
 def _declare_matches(rows: Iterable[object], declared: Sequence[Declaration]) -> dict[str, Declaration]:
     """Return, by path, a declaration for each of a host's key files that a pattern covers."""
-    patterns = [item.written for item in declared if item.pattern]
+    patterns = [(item.pattern, item) for item in declared if item.pattern]
     matches = {}
     for row in rows if patterns else ():
         path = host_rows.read_text(row.get("key")) if isinstance(row, Mapping) else None
-        item = key_patterns.find_item(path, patterns) if path else None
-        if path and item:
-            matches[path] = Declaration(item)
+        for pattern, item in patterns:
+            if path and path not in matches and pattern.covers(path):
+                matches[path] = item.derive(key_patterns.build_item(path, item.options))
     return matches
 
 

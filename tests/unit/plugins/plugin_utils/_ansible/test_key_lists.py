@@ -38,7 +38,8 @@ class Run:
         inventory = InventoryManager(self._loader, [str(project.write_inventory())])
         self.manager = VariableManager(self._loader, inventory)
         self.manager._extra_vars = extra_vars
-        self.manager._options_vars["ansible_inventory_sources"] = [f"{project.directory}/inventory"]
+        sources = {"ansible_inventory_sources": [f"{project.directory}/inventory"]}
+        self.manager._options_vars = {**self.manager._options_vars, **sources}  # all managers share the original
         self.manager.safe_basedir = True
         self._hostvars = HostVars(inventory, self.manager, self._loader)
         self.templar = Templar(self._loader)
