@@ -10,6 +10,7 @@ import json
 import os
 import shutil
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from cryptography.hazmat.primitives import serialization
@@ -22,6 +23,7 @@ from simulation.player.runs import Outcome, Run
 from simulation.services import PASSPHRASE
 from simulation.steps import agents
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils import _vault_match
 from ansible_collections.keyops.lifecycle.plugins.module_utils._keys import key_patterns
 
 HOST = {"keyops_host": "host1"}
@@ -290,3 +292,16 @@ def test_compromise_asks_the_application_to_replace_a_match(app):
     app.write("enc-02.pem")
     app.run("compromise", **incident)
     app.run("archive")
+
+
+@pytest.mark.parametrize("has_listed_key", [False, True])
+def test_a_night_without_new_keys_costs_one_call(app, has_listed_key):
+    app.write("enc-01.pem")
+    if has_listed_key:
+        app.other_items.append({**app.item, "key": str(app.write("listed.key"))})
+        del app.other_items[0]["match"]
+    app.run("archive")
+
+    with mock.patch.object(_vault_match, "run_guarded", wraps=_vault_match.run_guarded) as calls:
+        app.run("archive")
+    assert calls.call_count == 1
