@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Optional, TypeVar
 
 from ...module_utils._protocol.step import ReplyT, RequestT, RowT, Step
 from .._ledger.undeclared_keys import Coverage
@@ -21,7 +21,7 @@ ItemT = TypeVar("ItemT")
 #: Returns the recovery groups of all hosts. The argument is whether the caller has no others (inventory_groups.py).
 ReadGroups = Callable[[bool], Sequence[Mapping[str, Any]]]
 #: Returns the key locations that the inventory declares for a host, including absent ones; None if they are unknown.
-ListLocations = Callable[[str], Collection[Coverage] | None]
+ListLocations = Callable[[str], Optional[Collection[Coverage]]]
 
 
 @dataclass(frozen=True)

@@ -13,6 +13,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import Union
 
 from ...module_utils._formats import times
 from ...module_utils._keys.key_patterns import KeyPattern
@@ -24,7 +25,7 @@ from .entries import managed_keys, observed_keys
 from .entries.observed_keys import ObservedKey
 
 #: What an item declares: the location of a key, or a pattern.
-Coverage = str | KeyPattern
+Coverage = Union[str, KeyPattern]
 
 #: A daily rotation may still renew a CRL that became due within this time, because a declared key has the same CA.
 _CRL_GRACE = datetime.timedelta(days=1)
