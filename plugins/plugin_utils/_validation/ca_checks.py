@@ -106,7 +106,7 @@ class CaChecks:
     def _knows_all_cas(self) -> bool:
         for host in self._hosts.values():
             keys = host.values["keyops_keys"] or []
-            is_read = isinstance(keys, list) and len(keys) == len(host.items["private_key"])
+            is_read = isinstance(keys, list) and _count_single_keys(keys) == len(host.items["private_key"])
             if not is_read or any(has_gaps(item.get("issuer", host.values["keyops_issuer"])) for item in keys):
                 return False
         return True
@@ -148,3 +148,8 @@ def _check_constraints(csr: Any, ca_csr: Any, ca_host: str, findings: Findings) 
     if forbidden:
         remedy = "correct the names, or the CA's name_constraints"
         findings.add_mistake(csr["key"], f"the name constraints of {ca} do not permit {', '.join(forbidden)}; {remedy}")
+
+
+def _count_single_keys(items: Sequence[object]) -> int:
+    """Return the number of items that are not patterns."""
+    return sum(not (isinstance(item, dict) and item.get("match") is not None) for item in items)

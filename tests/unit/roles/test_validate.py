@@ -99,9 +99,9 @@ more_keys:
     mistakes, unchecked = validate(repository)
     assert mistakes == []
     assert not trace.exists()
-    assert "[4].key: it needs the lookup pipe" in unchecked
-    assert "[5].owner: it is encrypted" in unchecked
-    assert "[6].names[0]: it needs the host's facts" in unchecked
+    assert "[5].key: it needs the lookup pipe" in unchecked
+    assert "[6].owner: it is encrypted" in unchecked
+    assert "[7].names[0]: it needs the host's facts" in unchecked
 
 
 def test_members_are_compared_with_the_declared_ca(repository: Path) -> None:
