@@ -219,6 +219,7 @@ SAFE = {
         "restore": NEW_OBJECT,
     },
     "plugin_utils/_ansible/job_statistics.py": {"Statistics.write": OWN_NAME},
+    "action/_check_job.py": {"ActionModule._run_entry_file": TEMPORARY},
     "plugin_utils/_ansible/spool.py": {"take": TEMPORARY},
     "plugin_utils/_certificates/acme/order_delays.py": {"OrderDelays.store": STATE, "_remove_old_files": STATE},
     "plugin_utils/_approvals/request_files.py": {"write_requests": OWN_NAME},
