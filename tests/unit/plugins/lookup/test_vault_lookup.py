@@ -15,14 +15,14 @@ from plays.local_play import Controller
 
 SECRET = "not-for-the-output"
 LOGINS = {
-    "archiver": {"auth_method": "approle", "role_id": "{{ 'a' }}", "secret_id": "{{ omit }}"},
+    "archiver": {"auth_method": "approle", "role_id": "{{ 'archiver-role-id' }}", "secret_id": "{{ omit }}"},
     "restorer": {"role_id": SECRET, "secret_id": "{{ absent }}"},
     "auditor": {"role_id": SECRET, "secret_id": "{{ lookup('ansible.builtin.file', playbook_dir ~ '/absent') }}"},
 }
 VAULT = {"mount": "m", "auth_method": "{{ overridden }}", "logins": "{{ team_logins }}"}
 #: The duty, keyops_vault, and the result.
 ACCEPTED = [
-    ("archiver", "{{ team_vault }}", {"mount": "m", "auth_method": "approle", "role_id": "a"}),
+    ("archiver", "{{ team_vault }}", {"mount": "m", "auth_method": "approle", "role_id": "archiver-role-id"}),
     ("auditor", {"mount": "m", "logins": {"auditor": {}}}, {"mount": "m"}),
     ("migrator", VAULT, {"mount": "officer"}),
     ("migrator", {"mount": "m"}, {"mount": "m"}),
