@@ -129,6 +129,7 @@ options:
         description:
           - For O(vault.backend=openbao), seconds that one operation may take, including retries while the cluster is
             sealed, restarts, or elects a leader.
+          - A run waits only once for a server that is down. Later operations try once, until one succeeds.
         type: int
         default: 60
       log_signing_key:

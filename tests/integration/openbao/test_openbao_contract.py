@@ -80,7 +80,6 @@ def test_lists_folders_in_folders_page_by_page(vault: Vault, monkeypatch: pytest
         + ["shares/a", "shares/b0", "shares/c/1/2/3", "shares/z/1"]
     )
     vault.create(dict.fromkeys(paths, b""))
-    monkeypatch.setattr(server_listing, "_PAGE_SIZE", 3)
     monkeypatch.setattr(server_listing, "_PREFETCH_COUNT", 2)
     for limit in (1, 4, 1000):
         listed: list[str] = []

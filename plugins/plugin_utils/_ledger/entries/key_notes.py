@@ -32,6 +32,8 @@ _MAX_CERTIFICATE_SIZE = 64 * 1024
 
 #: The objects of up to this many keys are looked up key by key. For more, one listing of all names costs less.
 _MAX_KEYS_TO_LOOK_UP = 32
+#: A server sends all names for each look-up, and up to three times for a whole listing.
+_MAX_KEYS_TO_LOOK_UP_ON_SERVER = 3
 
 #: The number of names that one look-up lists.
 _PAGE_SIZE = 32
@@ -69,7 +71,8 @@ def _hash_host(host: str) -> str:
 def _find_paths(vault: Vault, prefix: str, key_ids: Iterable[str], host: str | None) -> Iterator[str]:
     """Yield the sorted vault paths under a prefix whose names match one of the key IDs or the host."""
     key_parts = {key_id[:_KEY_DIGITS] for key_id in key_ids}
-    if not host and len(key_parts) <= _MAX_KEYS_TO_LOOK_UP:
+    max_keys = _MAX_KEYS_TO_LOOK_UP_ON_SERVER if vault.is_remote else _MAX_KEYS_TO_LOOK_UP
+    if not host and len(key_parts) <= max_keys:
         for key_part in sorted(key_parts):
             yield from _find_paths_of_key(vault, prefix, key_part)
         return

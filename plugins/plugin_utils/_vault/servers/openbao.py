@@ -270,9 +270,9 @@ class OpenBaoVault(Vault):
         self._check_engine()
         return self._listing.read_level(prefix)
 
-    def _fetch_names(self, prefix: str, query: Mapping[str, object]) -> Paths:
-        """Send one LIST request, and return the names directly below the prefix."""
-        response = self._server.request("list", f"{self._mount}/metadata/{prefix}", query=query)
+    def _fetch_names(self, prefix: str) -> Paths:
+        """Send one HTTP request, and return the names directly below the prefix."""
+        response = self._server.request("list", f"{self._mount}/metadata/{prefix}")
         if _is_not_found(response):
             return []
 

@@ -11,7 +11,6 @@ have been, and is never kept. Where the credential may not list, every path is a
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from itertools import islice
 
 from ....module_utils._errors import VaultForbidden
 from ....module_utils._formats import paths
@@ -29,8 +28,6 @@ _PREFIXES = (
 )
 #: Fewer subjects are asked at once over the usual number of connections, so a listing would only add a round trip.
 MIN_SUBJECTS = 17
-#: A listing with more names than this for each subject is given up, because it would cost more than it saves.
-_MAX_NAMES_PER_SUBJECT = 100
 
 
 class RareObjects:
@@ -58,13 +55,10 @@ class RareObjects:
         count = len(set(subjects_by_path.values()))
         if count < MIN_SUBJECTS:
             return []
-        limit = count * _MAX_NAMES_PER_SUBJECT
         try:
-            names = list(islice(self._list_level(prefix), limit))
+            names = list(self._list_level(prefix))
         except VaultForbidden:
             self._forbidden.add(prefix)
-            return []
-        if len(names) == limit:
             return []
         listed = {name.removesuffix("/") for name in names}
         return [path for path, subject in subjects_by_path.items() if subject not in listed]

@@ -8,6 +8,9 @@
   standby, restarting), with growing pauses, until the vault's ``timeout`` has passed. Any attempt may have taken effect
   although no response arrived, and a proxy or standby may repeat an attempt by itself. For an operation that is not
   idempotent, the caller must therefore recognize a repetition by its content.
+- A run waits only once for a server that is down. After that timeout, every worker makes a single, short attempt for
+  each HTTP request, until one is served. A server that enforces a rate limit is not down.
+- A repeated attempt goes to another address of the server's name, if it has one (server_transports.py).
 - Every read is answered by the active node (server_product.py, server_connection.py).
 """
 
@@ -23,7 +26,7 @@ from dataclasses import asdict
 from typing import Any, TypeVar
 
 from ....module_utils._errors import NotAVault, OptionError, VaultForbidden, VaultFull
-from . import token_cache
+from . import token_cache, turns
 from .login_errors import build_login_error, build_token_error
 from .server_connection import Connection, ServerResponse, build_retry_response
 from .server_errors import build_unavailable_error, translate_errors
@@ -42,15 +45,38 @@ _Item = TypeVar("_Item")
 _Result = TypeVar("_Result")
 
 #: Transient HTTP statuses: too many requests, state not replicated yet, sealed, standby, no leader, storage not ready.
-_TRANSIENT_STATUSES = frozenset({412, 429, 472, 473, 500, 502, 503, 504})
+#: HashiCorp Vault answers 474 on a standby that has lost its leader, and 530 on a node that was removed.
+_TRANSIENT_STATUSES = frozenset({412, 429, 472, 473, 474, 500, 502, 503, 504, 530})
 #: The errors that a new engine returns with status 400 until it is ready, first on the leader and then on the standbys.
 _ENGINE_UPGRADE_ERRORS = ("Upgrading from non-versioned", "Waiting for the primary to upgrade from non-versioned")
 _INITIAL_RETRY_DELAY = 0.05
 _MAX_RETRY_DELAY = 3.0
+#: The seconds to wait for a response during an outage, because a server that hangs would delay every host.
+_OUTAGE_TIMEOUT = 5.0
 #: A TLS handshake takes the CPU time of several HTTP requests, and most tasks send few. So a client starts with a few
 #: connections, and may open one more for each so many items of concurrent work.
 _INITIAL_CONNECTIONS = 4
 _ITEMS_PER_CONNECTION = 24
+
+
+class _Outage:
+    """What the workers of a run know about an outage of one server, whatever their credentials."""
+
+    def __init__(self, options: ServerOptions) -> None:
+        self._name = f"{options.url} seconds waited"
+        self._timeout = options.timeout
+
+    def is_known(self) -> bool:
+        """Return whether a worker has already waited in vain for as long as this client would."""
+        return turns.get_number(self._name) >= self._timeout
+
+    def record(self) -> None:
+        if not self.is_known():
+            turns.set_number(self._name, self._timeout)
+
+    def end(self) -> None:
+        if turns.get_number(self._name):
+            turns.set_number(self._name, 0)
 
 
 class Server:
@@ -67,6 +93,7 @@ class Server:
                 "requirements-openbao.txt"
             )
         self.options = options
+        self._outage = _Outage(options)
         self._product: Product | None = None
         self._idle_connections: list[Connection] = []
         self._tls_context = prepare_tls(options)
@@ -91,7 +118,7 @@ class Server:
         return []
 
     def get_product(self) -> Product:
-        """Return what the server's product (OpenBao or HashiCorp Vault) and version support, such as paginated lists.
+        """Return what the server's product (OpenBao or HashiCorp Vault) and version need for consistent reads.
 
         This is detected once for all hosts.
         """
@@ -129,9 +156,7 @@ class Server:
             self._thread_count = thread_count
         return list(self._thread_pool.map(function, item_list))
 
-    def request(
-        self, method: str, path: str, data: object = None, query: Mapping[str, object] | None = None
-    ) -> ServerResponse:
+    def request(self, method: str, path: str, data: object = None) -> ServerResponse:
         """Send an authenticated HTTP request, retry it after transient failures, and return the response.
 
         Args:
@@ -141,9 +166,9 @@ class Server:
         Raises:
             OptionError: The AppRole requires a secret ID, and none is set.
             VaultForbidden: The login is refused, or the token is not valid and cannot be replaced.
-            VaultUnavailable: All attempts within ``timeout`` seconds failed transiently.
+            VaultUnavailable: All attempts within ``timeout`` seconds failed transiently, or one during an outage.
         """
-        return self._send_authenticated(method, path, json=data, params=query)
+        return self._send_authenticated(method, path, json=data)
 
     def submit(self, method: str, path: str, data: object) -> ServerResponse:
         """Send an authenticated HTTP request for which status 500 may be a permanent error, and return the response.
@@ -248,7 +273,11 @@ class Server:
                 return connection.send_to_active_node(method, path, deadline, **request_args)
             return connection.send(method, path, deadline, **request_args)
 
-        return self._retry(attempt, transient)
+        response = self._retry(attempt, transient)
+        # A health check does not end an outage, because a node without a leader passes it.
+        if response.status not in _TRANSIENT_STATUSES:
+            self._outage.end()
+        return response
 
     @contextmanager
     def _borrow_connection(self) -> Iterator[Connection]:
@@ -272,30 +301,38 @@ class Server:
 
         Raises:
             VaultFull: The server's disk is full.
-            VaultUnavailable: The timeout has passed.
+            VaultUnavailable: The timeout has passed, for this call or an earlier one in the same outage.
         """
         deadline = time.monotonic() + self.options.timeout
         pause = _INITIAL_RETRY_DELAY
         previous_response = ServerResponse(0, {})
         while True:
             network_error: Exception | None = None
+            attempt_deadline = deadline
+            if self._outage.is_known():
+                attempt_deadline = min(deadline, time.monotonic() + _OUTAGE_TIMEOUT)
             with self._borrow_connection() as connection:
                 try:
                     with translate_errors(self.options):
-                        response = attempt(connection, deadline)
+                        response = attempt(connection, attempt_deadline)
                 except (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError) as error:
                     network_error = error
                     response = ServerResponse(0, {})
                 if not _should_retry(response, transient):
                     return response
-                connection.close()
+                connection.abandon()
 
             if response.status >= 500 and response.reports("no space left on device"):
                 raise VaultFull("the vault server's disk is full; free some space there and run again, nothing is lost")
             if network_error and previous_response.status and time.monotonic() > deadline:
                 # The deadline has cut this attempt short, so the cause is in the previous one.
-                raise build_unavailable_error(self.options, previous_response, None)
-            if time.monotonic() + pause > deadline:
+                response, network_error = previous_response, None
+            is_out_of_time = time.monotonic() + pause > deadline
+            if response.status == 429:
+                self._outage.end()
+            elif is_out_of_time:
+                self._outage.record()
+            if is_out_of_time or self._outage.is_known():
                 raise build_unavailable_error(self.options, response, network_error)
             previous_response = response
 

@@ -30,7 +30,7 @@ with suppress(ImportError):  # server.py reports that hvac is missing.
 
 #: The longest wait for a response, in seconds.
 _READ_TIMEOUT = 30.0
-#: An unpaginated listing takes 68 bytes for each key, and an object has at most a million bytes.
+#: A listing takes 68 bytes for each key, and an object has at most a million bytes.
 _MAX_RESPONSE_BYTES = 128_000_000
 
 
@@ -83,9 +83,15 @@ class Connection:
         self._active_url = ""
 
     def close(self) -> None:
-        """Disconnect from the server. A load balancer may then choose another node."""
+        """Disconnect from the server."""
         for transport in self._transports_by_url.values():
             transport.close()
+        self._active_url = ""
+
+    def abandon(self) -> None:
+        """Disconnect after a failed attempt, so that the next one can reach another node."""
+        for transport in self._transports_by_url.values():
+            transport.abandon()
         self._active_url = ""
 
     def read_health(self, deadline: float) -> ServerResponse:
@@ -105,7 +111,7 @@ class Connection:
     def send(self, method: str, path: str, deadline: float, **request_args: Any) -> ServerResponse:
         """Send one HTTP request to the configured URL of the vault server, and return the response.
 
-        The keyword arguments are ``headers``, ``json`` and ``params``.
+        The keyword arguments are ``headers`` and ``json``.
         """
         return self._send_to_url(self._options.url, method, path, deadline, **request_args)
 
@@ -190,6 +196,10 @@ class Connection:
 
         A redirect is not followed. It becomes a 503, so that the caller retries.
         """
+        if method == "list":  # proxies such as Envoy reject the nonstandard method LIST
+            method = "get"
+            request_args["params"] = {"list": "true"}
+
         # Wait at least a second, so that one more attempt can find out what a slow server has already done.
         remaining = max(1.0, deadline - time.monotonic())
         request = server_transports.Request(method, path, min(_READ_TIMEOUT, remaining), **request_args)

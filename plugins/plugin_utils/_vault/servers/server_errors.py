@@ -76,7 +76,7 @@ def build_unavailable_error(
 
     ``network_error`` is None if the server answered.
     """
-    tried = f"tried for {options.timeout} s"
+    tried = f"tried for {options.timeout} s in this run"
     if network_error is not None:
         error_name = type(network_error).__name__
         return VaultUnavailable(

@@ -4,8 +4,9 @@
 
 """List all paths below a prefix, sorted and in pages, from a server that lists only one level at a time.
 
-HashiCorp Vault returns all names of a level at once, so consecutive pages continue one traversal. The last page is
-always read afresh: the end of a listing is never older than the call that reports it.
+A level is always requested whole. HashiCorp Vault has no pages, and OpenBao would decrypt and sort the whole level for
+each one. A page that begins exactly where the previous one ended therefore continues its traversal; any other call
+starts a new one. The end of a listing is never older than the call that reports it.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from __future__ import annotations
 import bisect
 import itertools
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 
 from ..contract import Paths
@@ -23,53 +24,44 @@ from .server import Server
 _SEGMENT_PATTERN = re.compile(r"[0-9a-z]{1,64}")
 #: The number of slashes in the longest valid path (contract.py).
 _MAX_DEPTH = 4
-#: The number of names that one LIST request asks for.
-_PAGE_SIZE = 1000
 #: The number of prefixes that are listed concurrently, ahead of the traversal.
 _PREFETCH_COUNT = 64
 
 
 class Listing:
-    """The recursive listings of one secrets engine. ``fetch`` sends one LIST request for a prefix, with a query."""
+    """The recursive listings of one secrets engine."""
 
-    def __init__(self, server: Server, fetch: Callable[[str, Mapping[str, object]], Paths]) -> None:
+    def __init__(self, server: Server, fetch: Callable[[str], Paths]) -> None:
         """Prepare to list a vault server's paths recursively, although the server lists only one level at a time.
 
-        ``fetch`` takes a path prefix and HTTP query parameters, and returns the names directly below that prefix.
+        ``fetch`` takes a path prefix, and returns the names directly below that prefix.
         """
         self._server = server
         self._fetch = fetch
-        #: By prefix, the previous page and an iterator over the paths after that page.
-        self._unfinished: dict[str, tuple[Paths, Iterator[str]]] = {}
+        #: By prefix, the last path of the previous page, and an iterator over the paths after it.
+        self._unfinished: dict[str, tuple[str, Iterator[str]]] = {}
 
     def read_page(self, prefix: str, after: str, limit: int | None) -> Paths:
         """Return up to ``limit`` sorted paths below a prefix that are greater than ``after``."""
-        previous_page, traversal = self._unfinished.pop(prefix, ([], iter(())))
+        previous_end, traversal = self._unfinished.pop(prefix, ("", iter(())))
 
         page: Paths = []
-        if limit and previous_page and previous_page[0] <= after:
-            page = [path for path in previous_page if path > after]
-            later_paths = (path for path in traversal if path > after)
-            missing_count = max(0, limit - len(page))
-            page.extend(itertools.islice(later_paths, missing_count))
+        if limit and after == previous_end:
+            page.extend(itertools.islice(traversal, limit))
 
-        # Only a full page may come from an earlier traversal.
         if len(page) != limit:
-            first_names = self._list_first_names(prefix, after)
-            traversal = self._walk(prefix, after, first_names)
-            page = list(itertools.islice(traversal, limit))
+            cursor = page[-1] if page else after
+            traversal = self._walk(prefix, cursor, self._list_names(prefix, cursor))
+            missing_count = None if limit is None else limit - len(page)
+            page.extend(itertools.islice(traversal, missing_count))
 
-        if len(page) == limit and not self._server.get_product().paginates:
-            self._unfinished[prefix] = (page, traversal)
+        if page and len(page) == limit:
+            self._unfinished[prefix] = (page[-1], traversal)
         return page
 
     def read_level(self, prefix: str) -> Iterator[str]:
-        """Yield the sorted names directly below a prefix, and fetch them only as needed."""
-        names = self._list_names(prefix, "")
-        yield from names
-        while len(names) >= _PAGE_SIZE and self._server.get_product().paginates:
-            names = self._list_names(prefix, names[-1])
-            yield from names
+        """Yield the sorted names directly below a prefix."""
+        yield from self._list_names(prefix, "")
 
     def invalidate(self, created_paths: Iterable[str]) -> None:
         """Discard the cached state of paginated listings whose prefix contains one of these newly created paths."""
@@ -86,55 +78,37 @@ class Listing:
         """Yield the sorted paths below a prefix that are greater than ``after``, and fetch them only as needed.
 
         Args:
-            names: The first page of the names directly below the prefix.
+            names: The names directly below the prefix.
         """
-        list_first_names = partial(self._list_first_names, after=after)
+        list_names = partial(self._list_names, after=after)
 
         # The name of a prefix ends with a slash, which sorts before every other character of a name. The order of the
         # names is therefore the order of all paths below them.
-        while names:
-            for start in range(0, len(names), _PREFETCH_COUNT):
-                paths = [prefix + name for name in names[start : start + _PREFETCH_COUNT]]
-                child_prefixes = [path for path in paths if _is_object_prefix(path)]
-                first_pages = self._server.map_concurrently(list_first_names, child_prefixes)
-                names_by_prefix = dict(zip(child_prefixes, first_pages))
+        for start in range(0, len(names), _PREFETCH_COUNT):
+            paths = [prefix + name for name in names[start : start + _PREFETCH_COUNT]]
+            child_prefixes = [path for path in paths if _is_object_prefix(path)]
+            levels = self._server.map_concurrently(list_names, child_prefixes)
+            names_by_prefix = dict(zip(child_prefixes, levels))
 
-                for path in paths:
-                    if path in names_by_prefix:
-                        yield from self._walk(path, after, names_by_prefix[path])
-                    elif path > after:
-                        yield path
+            for path in paths:
+                if path in names_by_prefix:
+                    yield from self._walk(path, after, names_by_prefix[path])
+                elif path > after:
+                    yield path
 
-            if len(names) < _PAGE_SIZE or not self._server.get_product().paginates:
-                return
-            names = self._list_names(prefix, names[-1])
-
-    def _list_first_names(self, prefix: str, after: str) -> Paths:
-        """List one level below a path prefix on the vault server, and return the first page of names.
+    def _list_names(self, prefix: str, after: str) -> Paths:
+        """Return the sorted names directly below a prefix. Names of prefixes end with a slash.
 
         Names are skipped if they, and all paths below them, sort no later than the full path ``after``.
         """
+        after_name = ""
         if after.startswith(prefix):
             # The child prefix that contains ``after`` sorts directly after its own name without the slash.
-            child_name = after[len(prefix) :].split("/", 1)[0]
-            return self._list_names(prefix, child_name)
-        if after > prefix:
+            after_name = after[len(prefix) :].split("/", 1)[0]
+        elif after > prefix:
             return []  # Every path below the prefix sorts before ``after``.
-        return self._list_names(prefix, "")
 
-    def _list_names(self, prefix: str, after_name: str) -> Paths:
-        """Return one page of the sorted names directly below a prefix that are greater than ``after_name``.
-
-        Names of prefixes end with a slash.
-        """
-        query: dict[str, object] = {}
-        # HashiCorp Vault ignores the query, and then answers 200 instead of 404 for an empty prefix.
-        if self._server.get_product().paginates:
-            query["limit"] = _PAGE_SIZE
-            if after_name:
-                query["after"] = after_name
-
-        names = sorted(self._fetch(prefix, query))
+        names = sorted(self._fetch(prefix))
         start = bisect.bisect_right(names, after_name)
         return names[start:]
 

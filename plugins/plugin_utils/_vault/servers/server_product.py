@@ -31,18 +31,16 @@ class Product:
     Attributes:
         headers: The headers to send with every HTTP request.
         needs_active_node: Whether the client must connect to the active node, because standbys may not forward reads.
-        paginates: Whether LIST accepts ``after`` and ``limit``.
         warning: A warning for the user, or an empty string.
     """
 
     headers: Mapping[str, str] = field(default_factory=dict)
     needs_active_node: bool = False
-    paginates: bool = True
     warning: str = ""
 
 
 def identify_product(health: Mapping[str, Any]) -> Product | None:
-    """Return what a vault server supports, such as paginated lists, from the body of its health endpoint's response.
+    """Return what a vault server supports, from the body of its health endpoint's response.
 
     Return None if OpenBao 2.7 or later reports no cluster ID yet. The client needs that ID for the HTTP headers that
     make a node forward reads to the cluster's leader.
@@ -52,7 +50,7 @@ def identify_product(health: Mapping[str, Any]) -> Product | None:
     # OpenBao starts at 2.0 and does not report ``enterprise``. A Vault that omits it may be either edition.
     if "enterprise" in health or (version and version < (2, 0)):
         may_be_enterprise = health.get("enterprise") is not False
-        return Product(needs_active_node=may_be_enterprise, paginates=False)
+        return Product(needs_active_node=may_be_enterprise)
     if version and version < (2, 5):
         return Product(warning=f"vault.url: OpenBao {version[0]}.{version[1]} is untested; upgrade to 2.7 or later")
     if version and version < (2, 7):

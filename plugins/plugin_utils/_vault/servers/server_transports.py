@@ -2,28 +2,33 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Send single HTTP requests to one address of a vault server, on a connection that is kept alive.
+"""Send single HTTP requests to one URL of a vault server, on a connection that is kept alive.
 
-A direct connection uses the standard library, which needs far less CPU time. hvac serves an address for which
-the environment has a proxy or a login in .netrc. Neither follows a redirect or repeats a request, and both raise the
-exceptions of ``requests``.
+A direct connection uses the standard library, which needs far less CPU time. hvac serves a URL for which the
+environment has a proxy. Neither follows a redirect or repeats a request, and both raise the exceptions of ``requests``.
+
+A name may have the addresses of several nodes. A direct connection tries them in the resolver's order, except that
+those that have failed for any worker of the run come last, the latest failure at the very end.
 """
 
 from __future__ import annotations
 
+import base64
 import http.client
 import json
 import os
 import re
 import socket
 import ssl
+import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import Protocol
 from urllib.parse import urlencode, urlsplit
 from urllib.request import getproxies_environment
 
+from . import turns
 from .server_options import ServerOptions, is_loopback
 from .server_tls import SharedContext
 
@@ -67,6 +72,9 @@ class Transport(Protocol):
     def close(self) -> None:
         """Disconnect."""
 
+    def abandon(self) -> None:
+        """Disconnect from a node that has failed, and prefer the name's other addresses from now on."""
+
 
 def prepare_tls(options: ServerOptions) -> SharedContext:
     """Return the TLS settings for all of a client's transports."""
@@ -82,15 +90,21 @@ def create(options: ServerOptions, url: str, tls: SharedContext) -> Transport:
         return DirectTransport(url, tls)
     proxies = _find_proxies(url)
     login = requests.utils.get_netrc_auth(options.url)
-    if login or requests.utils.select_proxy(url, proxies):
+    if requests.utils.select_proxy(url, proxies):
         return HvacTransport(url, tls, proxies, login)
-    return DirectTransport(url, tls)
+    return DirectTransport(url, tls, login)
 
 
 class DirectTransport:
     """A connection without a proxy."""
 
-    def __init__(self, url: str, tls: SharedContext) -> None:
+    def __init__(self, url: str, tls: SharedContext, login: tuple[str, str] | None = None) -> None:
+        self._headers = {"User-Agent": "keyops.lifecycle", "X-Vault-Request": "true"}
+        if login:
+            credentials = ":".join(login).encode("latin-1")  # as requests encodes them
+            self._headers["Authorization"] = f"Basic {base64.b64encode(credentials).decode()}"
+        #: The socket address of the latest connection, even if that is closed.
+        self._address: tuple[object, ...] | None = None
         parts = urlsplit(url)
         self._tls = tls if parts.scheme == "https" else None
         self._base_path = parts.path
@@ -103,8 +117,14 @@ class DirectTransport:
     def close(self) -> None:
         self._http.close()
 
+    def abandon(self) -> None:
+        self.close()
+        if self._address:
+            _record_failure(self._address)
+            self._address = None
+
     def send(self, request: Request) -> Reply:
-        headers = {"User-Agent": "keyops.lifecycle", "X-Vault-Request": "true", **request.headers}
+        headers = {**self._headers, **request.headers}
         body = None
         if request.json is not None:
             body = json.dumps(request.json).encode()
@@ -128,7 +148,7 @@ class DirectTransport:
         if connected and not wait_for_read(connected, timeout=0):
             return connected
         self.close()
-        connected = socket.create_connection((self._http.host, self._http.port), _CONNECT_TIMEOUT)
+        connected, self._address = _open_socket(self._http.host, self._http.port)
         connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if context:
             connected = context.wrap_socket(connected, server_hostname=self._http.host.rstrip("."))
@@ -153,6 +173,9 @@ class HvacTransport:
     def close(self) -> None:
         self._session.close()
 
+    def abandon(self) -> None:
+        self.close()  # the proxy chooses the address
+
     def send(self, request: Request) -> Reply:
         response = self._adapter.request(
             request.method,
@@ -170,6 +193,35 @@ class HvacTransport:
                 yield from response.iter_content(_CHUNK_BYTES)
 
         return Reply(response.status_code, response.is_redirect, read_chunks())
+
+
+def _open_socket(host: str, port: int) -> tuple[socket.socket, tuple[object, ...]]:
+    """Return a connected socket and its peer's address, or raise the OSError of the name's last address."""
+    candidates = socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)
+    ordered = sorted(candidates, key=lambda candidate: _get_failure_time(candidate[4]))
+    last_error = OSError(f"{host} has no address")
+    for family, kind, protocol, _name, address in ordered:
+        try:
+            with ExitStack() as on_failure:
+                connected = on_failure.enter_context(socket.socket(family, kind, protocol))
+                connected.settimeout(_CONNECT_TIMEOUT)
+                connected.connect(address)
+                on_failure.pop_all()
+        except OSError as error:
+            _record_failure(address)
+            last_error = error
+        else:
+            return connected, address
+    raise last_error
+
+
+def _record_failure(address: tuple[object, ...]) -> None:
+    turns.set_number(f"{address} failed at", time.monotonic_ns())
+
+
+def _get_failure_time(address: tuple[object, ...]) -> int:
+    """Return when a socket address has last failed in this run, or 0."""
+    return turns.get_number(f"{address} failed at")
 
 
 def _read_chunks(response: http.client.HTTPResponse) -> Iterator[bytes]:

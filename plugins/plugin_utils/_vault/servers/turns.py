@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Let the workers of one run take turns, and hand on the last number of a series.
+"""Let the workers of one run take turns, and share numbers, such as the last one of a series.
 
 Both only save HTTP requests. Callers must stay correct if two workers have the same turn, or if a number is wrong.
 

@@ -22,12 +22,13 @@ CONFIG = (200, {"data": {"delete_version_after": "0s"}})
 
 @dataclass
 class Request:
-    """What came: method, path below /v1/ without its query, headers, JSON."""
+    """What came: method, path below /v1/ without its query, headers, JSON, query."""
 
     method: str
     path: str
     headers: dict
     body: object
+    query: str
 
 
 @dataclass
@@ -99,7 +100,7 @@ class ScriptedServer:
                 if path.endswith("/config"):
                     self.reply(*script.config)
                     return
-                request = Request(self.command, path, dict(self.headers), body)
+                request = Request(self.command, path, dict(self.headers), body, urlsplit(self.path).query)
                 script.requests.append(request)
                 answer = script.answer(request)
                 if answer is None:
@@ -107,7 +108,7 @@ class ScriptedServer:
                 else:
                     self.reply(*answer)
 
-            do_GET = do_POST = do_PUT = do_LIST = handle_one
+            do_GET = do_POST = do_PUT = handle_one
 
             def reply(self, status, body):
                 if isinstance(body, Iterator):

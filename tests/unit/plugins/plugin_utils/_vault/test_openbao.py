@@ -9,7 +9,9 @@ from __future__ import annotations
 import base64
 import itertools
 import json
+import multiprocessing
 import os
+import socket
 import ssl
 import subprocess
 import threading
@@ -636,10 +638,11 @@ def test_an_active_node_without_verified_tls_gets_no_token(certificate, tls):
         assert not active.requests
 
 
-def test_a_server_without_pagination_is_not_asked_for_each_page():
+@pytest.mark.parametrize("health", [COMMUNITY, (200, {"version": "2.7.0", "cluster_id": "c"})])
+def test_a_level_is_listed_with_get_and_not_for_each_page(health):
     names = [f"{number:05d}" for number in range(5000)]
     listing = in_turn((200, {"data": {"keys": names}}))
-    with ScriptedServer(listing, health=COMMUNITY) as server, opened(server) as vault:
+    with ScriptedServer(listing, health=health) as server, opened(server) as vault:
         assert len(vault.list("events/")) == 5000 and len(server.requests) == 1
         listed = vault.list("events/", limit=100)
         names.append("late")
@@ -647,6 +650,24 @@ def test_a_server_without_pagination_is_not_asked_for_each_page():
             listed += page
         assert listed == [f"events/{name}" for name in names]
         assert len(server.requests) <= 4
+        assert {(request.method, request.query) for request in server.requests} == {("GET", "list=true")}
+
+
+def test_a_search_does_not_reuse_an_earlier_listing():
+    names = ["a1", "c1", "d1"]
+    with ScriptedServer(in_turn((200, {"data": {"keys": names}}))) as server, opened(server) as vault:
+        assert vault.list("events/", limit=1) == ["events/a1"]
+        names.append("b1")
+        assert vault.list("events/", after="events/b", limit=1) == ["events/b1"]
+
+
+def test_an_incomplete_listing_of_a_former_leader_is_not_believed():
+    stale, current = (in_turn((200, {"data": {"keys": names}})) for names in (["1"], ["1", "2"]))
+    with ScriptedServer(stale, health=ENTERPRISE) as old, ScriptedServer(current) as new, opened(old, 300) as vault:
+        elect(old, new)
+        assert len(vault.list("events/")) == 1
+        elect(new, old)
+        assert len(vault.list("events/")) == 2
 
 
 @pytest.mark.system
@@ -765,3 +786,74 @@ def test_a_login_in_netrc_is_sent(tmp_path, monkeypatch, certificate):
     with ScriptedServer(in_turn(METADATA), certificate("here")) as server, opened(server, ca_cert=ca_cert) as vault:
         assert vault.exists(["events/1"])
         assert server.requests[0].headers["Authorization"] == "Basic YTpi"
+
+
+def count_failed_attempts(server, timeout=60, **options):
+    """Read from a vault that is unavailable, as one host would, and return the number of HTTP requests."""
+    server.requests.clear()
+    with opened(server, timeout, **options) as vault, pytest.raises(VaultUnavailable):
+        vault.read(["events/1"])
+    return len(server.requests)
+
+
+@pytest.mark.parametrize("down", [SEALED, None])
+def test_a_run_waits_once_for_each_outage(clock, read_timeouts, down):
+    with ScriptedServer(None) as server:
+        for _outage in range(2):
+            server.answer = in_turn(down)
+            assert count_failed_attempts(server) > 1
+            waited = clock.now
+            assert count_failed_attempts(server) == count_failed_attempts(server) == 1
+            assert clock.now == waited and read_timeouts[-1] == pytest.approx(5)
+
+            server.answer = in_turn(METADATA)
+            with opened(server, 60) as vault:
+                assert vault.exists(["events/1"])
+
+
+@pytest.mark.filterwarnings("ignore:.*multi-threaded:DeprecationWarning")
+def test_an_outage_is_known_to_other_workers_and_logins_despite_a_passed_health_check(clock):
+    with ScriptedServer(in_turn(SEALED)) as server:
+        worker = multiprocessing.get_context("fork").Process(target=count_failed_attempts, args=[server])
+        worker.start()
+        worker.join()
+        assert count_failed_attempts(server, auth_method="approle", role_id="r") == 1
+
+
+def test_an_outage_does_not_cut_short_another_server_a_longer_timeout_or_a_rate_limit(clock):
+    with ScriptedServer(in_turn(SEALED)) as server, ScriptedServer(in_turn(SEALED)) as other:
+        count_failed_attempts(server)
+        assert count_failed_attempts(other) > 1
+        assert count_failed_attempts(server, timeout=90) > 1
+        server.answer = in_turn((429, {"errors": ["rate limit quota exceeded"]}))
+        assert count_failed_attempts(server) > 1 and count_failed_attempts(server) > 1
+
+
+def resolve_to(monkeypatch, *nodes):
+    """Give the vault's name the addresses of these nodes, always in this order."""
+    addresses = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", node.port)) for node in nodes]
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_arguments: addresses)
+
+
+@pytest.mark.parametrize("health", [SEALED, (474, {}), (501, {}), (530, {})])
+def test_an_unhealthy_node_is_left_for_the_next_address(monkeypatch, clock, health):
+    with ScriptedServer(in_turn(SEALED), health=health) as bad, ScriptedServer(in_turn(METADATA)) as good:
+        resolve_to(monkeypatch, bad, good)
+        with opened(bad, 60) as vault:
+            assert vault.exists(["events/1"])
+        assert not bad.requests
+
+
+@pytest.mark.parametrize("down", [SEALED, None])
+def test_later_hosts_avoid_a_failed_address_until_the_others_fail(monkeypatch, clock, down):
+    with ScriptedServer(in_turn(down)) as first, ScriptedServer(in_turn(METADATA)) as second:
+        with ScriptedServer(None) as switched_off:
+            resolve_to(monkeypatch, switched_off, first, second)
+        for _host in range(3):
+            with opened(first, 60) as vault:
+                assert vault.exists(["events/1"])
+        assert len(first.requests) == 1
+
+        first.answer, second.answer = second.answer, first.answer
+        with opened(first, 60) as vault:
+            assert vault.exists(["events/1"])

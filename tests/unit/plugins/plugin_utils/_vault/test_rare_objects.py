@@ -4,7 +4,6 @@
 
 """Only a complete and fresh listing rules a path out."""
 
-import itertools
 from unittest import mock
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
@@ -36,5 +35,6 @@ def test_a_denial_rules_nothing_out_and_is_not_provoked_again():
     list_level.assert_called_once()
 
 
-def test_a_long_listing_is_given_up():
-    assert RareObjects(lambda _prefix: map(str, itertools.count())).drop_missing(BANS) == BANS
+def test_a_long_listing_is_read_to_its_end():
+    names = [*map(str, range(10_000)), "key3"]
+    assert RareObjects(lambda _prefix: iter(names)).drop_missing(BANS) == ["freezes/ban/key3"]

@@ -20,7 +20,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.se
 )
 
 RESPONSE = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
-REQUEST = Request("list", "my mount//metadata/", 60, params={"after": "a&b", "limit": 5})
+REQUEST = Request("get", "my mount//metadata/", 60, params={"after": "a&b", "limit": 5})
 
 
 @pytest.fixture
@@ -56,7 +56,7 @@ def exchange(transport, listener, response):
 
 def test_the_path_and_query_are_quoted(transport, listener):
     lines, _body = exchange(transport, listener, RESPONSE)
-    assert lines[0] == "LIST /base/v1/my%20mount/metadata?after=a%26b&limit=5 HTTP/1.1"
+    assert lines[0] == "GET /base/v1/my%20mount/metadata?after=a%26b&limit=5 HTTP/1.1"
     assert {"X-Vault-Request: true", f"Host: 127.0.0.1:{listener.getsockname()[1]}"} <= set(lines)
 
 
