@@ -12,6 +12,7 @@ short_description: "Internal: Summarize what the roles did, by key"
 version_added: 1.0.0
 description:
   - Returns a line for each of up to ten keys, then the number of the others. Keys that need attention come first.
+  - If there are more keys, those whose problem has the same cause count as one.
   - Every service that was not notified is named.
 author: keyops.lifecycle maintainers (@keyops)
 positional: hostvars, steps, check_mode

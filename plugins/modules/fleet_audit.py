@@ -159,9 +159,9 @@ options:
       - Path of a directory on the controller in which the result (C(audit.json)), its statistics (C(history))
         and the head of the event log (C(head.json)) are saved, readable only by their owner. Heads saved by past audits
         are checked like O(expected_heads), unless they are listed in O(known_lost_heads).
-      - If set, the returned result omits C(keys) and includes only the first 100 unaccepted C(findings), because
-        Ansible handles large results slowly. Every run writes the files and reports a change. Nothing is written in
-        check mode.
+      - If set, the returned result omits C(keys) and includes only the first 100 unaccepted C(findings), followed
+        by the first of each other type, because Ansible handles large results slowly. Every run writes the files and
+        reports a change. Nothing is written in check mode.
     type: path
 extends_documentation_fragment:
   - keyops.lifecycle.options.expected_heads

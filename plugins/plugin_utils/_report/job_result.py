@@ -21,9 +21,10 @@ from ...module_utils._formats.names import escape_controls
 from ...module_utils._protocol.archive_status import Status
 from ...module_utils._statements.codec import Head
 from .._ansible.failures import Failure
-from .._audit.finding_kinds import SEVERITIES
+from .._audit.finding_kinds import HOST_NOT_AUDITED, SEVERITIES
 from .._status import screen
 from .._status.volume_states import FAILING
+from . import causes, unreachable_hosts
 from .failure_lines import shorten
 from .key_outcomes import KeyOutcome, read_outcomes
 from .play_hosts import Host
@@ -75,18 +76,43 @@ class JobResult:
             "playbook": self.playbook,
             "outcome": self.outcome,
             "counts": {"failures": len(self.failures), **self.counts},
-            "failed_keys": [_export_failure(host, failure) for host, failure in self.failures[:_MAX_FAILURES]],
+            "failed_keys": [_export_failure(host, failure) for host, failure in _select_failures(self.failures)],
             "request_id": _sanitize(self.request_id or "", _MAX_NAME_LENGTH),
             "log_head": asdict(head) if head else None,
         }
 
 
+def _select_failures(failures: Failures) -> Failures:
+    """Return the failures to export, in their own order, but with unreachable hosts last.
+
+    Every cause gets one row before any gets a second. Further unreachable hosts get only the rows that are left.
+    """
+    reached = {}
+    unreachable = {}
+    for index, (host, failure) in enumerate(failures):
+        if unreachable_hosts.is_unreachable(failure) or failure.error_class == HOST_NOT_AUDITED.id:
+            unreachable[index] = unreachable_hosts.identify_cause(host, failure)
+        else:
+            reached[index] = causes.identify(failure.error_class, failure.message, host, failure.key)
+
+    reached_groups = causes.group(reached)
+    unreachable_groups = sorted(causes.group(unreachable), key=len)
+    by_priority = [group[0] for group in reached_groups + unreachable_groups]
+    by_priority += causes.interleave(group[1:] for group in reached_groups)
+    by_priority += causes.interleave(group[1:] for group in unreachable_groups)
+    selected = set(by_priority[:_MAX_FAILURES])
+    return [failures[index] for index in [*reached, *unreachable] if index in selected]
+
+
 def _export_failure(host: str, failure: Failure) -> dict[str, str | None]:
+    remedy = failure.message or _SEE_OUTPUT
+    if unreachable_hosts.is_unreachable(failure):  # Ansible's message has only the cause
+        remedy = f"{remedy.rstrip().removesuffix('.')}. Run again when the host answers."
     return {
         "host": _sanitize(host, _MAX_NAME_LENGTH),
         "key": _sanitize(_PIN.sub("***", failure.key), _MAX_NAME_LENGTH),
         "error_class": _sanitize(failure.error_class, _MAX_NAME_LENGTH),
-        "remedy": _sanitize(failure.message or _SEE_OUTPUT, _MAX_REMEDY_LENGTH),
+        "remedy": _sanitize(remedy, _MAX_REMEDY_LENGTH),
     }
 
 
@@ -168,6 +194,9 @@ def _read_host_failure(host: Host, outcomes: Sequence[KeyOutcome]) -> Failure:
     for outcome in outcomes:
         if outcome.failure and outcome.failure.error_class:
             return outcome.failure
+    for outcome in outcomes:
+        if failure := outcome.find_connection_failure():
+            return failure
     message = "The host was unreachable, or a task has failed. Correct the cause in the job's output, and run again."
     return Failure(message, HostError.__name__)
 
@@ -202,6 +231,8 @@ def _read_people(hosts: Iterable[Host]) -> JobResult:
 
 def _list_people_failures(registered: PeopleResult) -> list[Failure]:
     """Return a failure for each person or row that has a problem, and those of the CRLs."""
+    if registered.get("unreachable"):
+        return [unreachable_hosts.build_failure(Failure.read(registered).message)]
     progress = registered.get("progress")
     problems = progress["problems"] if progress else {}
     person_ids = set(registered.get("failed_ids", ()))

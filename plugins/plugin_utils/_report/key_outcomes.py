@@ -18,6 +18,7 @@ from ...module_utils._certification.held_requests import PENDING
 from ...module_utils._formats import age_locations
 from ...module_utils._protocol.common import ErrorRow
 from .._ansible.failures import Failure, FailureValues
+from . import unreachable_hosts
 
 if TYPE_CHECKING:
     from ...module_utils._protocol import (
@@ -99,6 +100,16 @@ class KeyOutcome:
     is_about_file: bool = False
     #: Whether the key waits for a CA's approval.
     is_pending: bool = False
+    #: Whether Ansible has reported the host as unreachable.
+    is_unreachable: bool = False
+
+    def find_connection_failure(self) -> Failure | None:
+        """Return the failure if it is that the host did not answer, in the same form with and without batches."""
+        if self.failure is None or self.subject.name:
+            return None
+        if self.is_unreachable:
+            return unreachable_hosts.build_failure(self.failure.message)
+        return self.failure if unreachable_hosts.is_unreachable(self.failure) else None
 
 
 def read_outcomes(
@@ -131,7 +142,7 @@ def _describe_failure(failure: Failure) -> KeyOutcome:
 def _read_failure(result: FailureValues) -> Iterator[KeyOutcome]:
     """Yield an outcome if a task has failed, or could not reach the host."""
     if result.get("unreachable"):
-        yield KeyOutcome(Subject(), "UNREACHABLE", True, Failure.read(result))
+        yield KeyOutcome(Subject(), "UNREACHABLE", True, Failure.read(result), is_unreachable=True)
     elif result.get("failed"):
         yield _describe_failure(Failure.read(result))
 
@@ -186,7 +197,9 @@ def _list_other_results(variables: Variables, steps: Sequence[str]) -> Iterator[
 def _read_other_failures(variables: Variables, steps: Sequence[str]) -> Iterator[KeyOutcome]:
     """Yield the failures that the readers of these steps leave out. Some may repeat what those have yielded."""
     for result in _list_other_results(variables, steps):
-        if result and (result.get("failed") or result.get("error_class")):
+        if result and result.get("unreachable"):
+            yield from _read_failure(result)
+        elif result and (result.get("failed") or result.get("error_class")):
             yield _describe_failure(Failure.read(result))
     if "provision" in steps:
         yield from _read_late_provision_failures(variables.get("keyops_provisioned", {}))
@@ -246,6 +259,17 @@ def _read_host_failure(failure: Failure | None, known: Sequence[KeyOutcome]) -> 
     if failure is None or any(text and text in failure.message for text in known_messages):
         return []
     return [_describe_failure(failure)]
+
+
+def _read_prepare(variables: Variables) -> Iterator[KeyOutcome]:
+    """Yield an outcome if the role prepare, which touches no key, could not connect to the host."""
+    first_contacts = (
+        variables.get("__keyops_module_probe", {}),
+        variables.get("__keyops_sudo", {}),
+    )
+    for result in first_contacts:
+        if result.get("unreachable"):
+            yield from _read_failure(result)
 
 
 def _read_provision(result: ProvisionResult) -> Iterator[KeyOutcome]:
@@ -431,7 +455,7 @@ def _read_decrypt(result: DecryptionResult) -> Iterator[KeyOutcome]:
 
 
 _STEPS: dict[str, Callable[[Variables], Iterator[KeyOutcome]]] = {
-    "prepare": lambda _variables: iter(()),  # it touches no key
+    "prepare": _read_prepare,
     "provision": lambda variables: _read_provision(variables.get("keyops_provisioned", {})),
     "archive": _read_archive,
     "rotate": lambda variables: _read_rotate(variables.get("keyops_rotation", {})),

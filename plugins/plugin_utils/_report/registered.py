@@ -128,6 +128,8 @@ class StatusResult(FailureValues, total=False):
 Variables = TypedDict(
     "Variables",
     {
+        "__keyops_module_probe": FailureValues,
+        "__keyops_sudo": FailureValues,
         "keyops_provisioned": ProvisionResult,
         "keyops_rotation": RotationResult,
         "__keyops_served": ServeResult,

@@ -14,12 +14,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ...module_utils._errors import KeyLost, QuorumNotReached
-from ...module_utils._formats.names import escape_controls
-from . import archive_totals, failure_lines
+from ...module_utils._formats.names import escape_controls, join_first
+from .._ansible.failures import Failure
+from . import archive_totals, causes, failure_lines, unreachable_hosts
 from .key_outcomes import KeyOutcome, Subject, read_outcomes
 from .play_hosts import Host
 
 _SHOWN = 10
+_MAX_NAMED_ALIKE = 5
 #: The steps in which a key can be listed although it has not changed.
 _STEPS_WITHOUT_CHANGE = {"request", "approve", "decrypt"}
 #: The next step if all failures have this class. The remedies in a message may be alternatives, so none is chosen.
@@ -29,15 +31,20 @@ _AFTER_ERROR = {
 }
 _AFTER_ANY_ERROR = "correct the errors above, and run this playbook again"
 
-#: By host and key, what has happened. The key is empty for what concerns a whole host.
-Keys = Mapping[tuple[str, str], list[KeyOutcome]]
+#: A host and a key. The key is empty for what concerns a whole host.
+_Name = tuple[str, str]
+#: By host and key, what has happened.
+Keys = Mapping[_Name, list[KeyOutcome]]
 
 
 def format_summary(hosts: Sequence[Host], steps: Sequence[str], check_mode: bool) -> list[str]:
     """Return the lines of the summary. An unchanged key has none."""
     keys = read_keys(hosts, steps, explain=True)
-    lines = [_format_totals(hosts, keys, steps, check_mode), *format_keys(keys, check_mode, explain=True)]
+    reached, unreachable = _separate_unreachable(keys)
+    lines = [_format_totals(hosts, keys, steps, check_mode), *format_keys(reached, check_mode, explain=True)]
     lines += archive_totals.format_lines(hosts, steps)
+    if unreachable:
+        lines.append(unreachable_hosts.format_line(unreachable))
     next_step = _find_next_step(hosts, keys, check_mode)
     if next_step:
         lines.append(escape_controls(f"Next: {next_step}."))
@@ -46,7 +53,7 @@ def format_summary(hosts: Sequence[Host], steps: Sequence[str], check_mode: bool
 
 def read_keys(hosts: Iterable[Host], steps: Sequence[str], explain: bool) -> Keys:
     """Return what the steps have done. A failed host has an entry even if the cause is unknown."""
-    keys: dict[tuple[str, str], list[KeyOutcome]] = {}
+    keys: dict[_Name, list[KeyOutcome]] = {}
     for host in hosts:
         outcomes = read_outcomes(host.variables, steps, explain, host.failure)
         if host.has_failed and not any(outcome.failure for outcome in outcomes):
@@ -57,17 +64,65 @@ def read_keys(hosts: Iterable[Host], steps: Sequence[str], explain: bool) -> Key
 
 
 def format_keys(keys: Keys, check_mode: bool, explain: bool) -> list[str]:
-    """Return a line for each of up to ten keys, those with problems first, and one that counts the rest."""
-    ordered = sorted(keys, key=lambda name: not any(outcome.undone for outcome in keys[name]))
-    shown = {name: keys[name] for name in ordered[:_SHOWN]}
+    """Return a line for each of up to ten keys, those with problems first, and one that counts the rest.
+
+    If there are more keys, one of them stands for all whose problem has the same cause.
+    """
+    groups = _group_keys(keys)
+    shown = {group[0]: keys[group[0]] for group in groups[:_SHOWN]}
     if explain:
-        lines = _format_explained(shown, check_mode)
+        entries = _format_explained(shown, check_mode)
     else:
-        lines = [_format_key_line(host, outcomes, check_mode) for (host, _key), outcomes in shown.items()]
-    if len(ordered) > _SHOWN:
-        lines.append(f"and {len(ordered) - _SHOWN} more")
-        lines += _format_services({name: keys[name] for name in ordered[_SHOWN:]})
+        entries = {name: [_format_key_line(name[0], outcomes, check_mode)] for name, outcomes in shown.items()}
+
+    lines = []
+    for first, *alike in groups[:_SHOWN]:
+        lines += entries[first]
+        if alike:
+            names = [f"{host} {key}".rstrip() for host, key in alike]
+            lines.append(escape_controls(f"  Likewise: {join_first(names, _MAX_NAMED_ALIKE)}"))
+    if len(groups) > _SHOWN:
+        lines.append(f"and {sum(map(len, groups[_SHOWN:]))} more")
+    lines += _format_services({name: outcomes for name, outcomes in keys.items() if name not in shown})
     return lines
+
+
+def _separate_unreachable(keys: Keys) -> tuple[Keys, dict[str, Failure]]:
+    """Return all outcomes but failed connections, and the failure of each unreachable host."""
+    others: dict[_Name, list[KeyOutcome]] = {}
+    unreachable = {}
+    for (host, key), outcomes in keys.items():
+        for outcome in outcomes:
+            failure = outcome.find_connection_failure()
+            if failure:
+                unreachable[host] = failure
+            else:
+                others.setdefault((host, key), []).append(outcome)
+    return others, unreachable
+
+
+def _group_keys(keys: Keys) -> list[list[_Name]]:
+    """Return the keys of each entry of the summary, problems first. If all keys can be shown, each has its own."""
+    problems = {}
+    others = []
+    for name, outcomes in keys.items():
+        undone = [outcome for outcome in outcomes if outcome.undone]
+        if undone:
+            problems[name] = _identify_cause(name, undone)
+        else:
+            others.append([name])
+    if len(keys) <= _SHOWN:
+        return [[name] for name in problems] + others
+    return causes.group(problems) + others
+
+
+def _identify_cause(name: _Name, undone: Sequence[KeyOutcome]) -> causes.Cause:
+    """Return the cause of a key's problems. Without an error class, its kind is the outcome, such as LOST."""
+    failures = [outcome.failure for outcome in undone if outcome.failure]
+    classes = [failure.error_class for failure in failures if failure.error_class]
+    kind = classes[0] if classes else undone[0].text.partition(" (")[0]
+    texts = [outcome.text for outcome in undone] + [failure.message for failure in failures]
+    return causes.identify(kind, " ".join(texts), *name)
 
 
 def describe_no_change(check_mode: bool) -> str:
@@ -122,25 +177,24 @@ def _find_next_step(hosts: Sequence[Host], keys: Keys, check_mode: bool) -> str 
     return None
 
 
-def _format_explained(keys: Keys, check_mode: bool) -> list[str]:
+def _format_explained(keys: Keys, check_mode: bool) -> dict[_Name, list[str]]:
     """Return the line of each host and key, followed by the messages that no other line of that host includes."""
     errors = {}
     for name, outcomes in keys.items():
         errors[name] = [outcome.failure for outcome in outcomes if outcome.failure and outcome.failure.message]
 
-    lines = []
+    entries = {}
     first_hosts: dict[tuple[str, ...], str] = {}
     for (host, key), own_errors in failure_lines.drop_repeated(errors).items():
         outcomes = keys[host, key]
         if own_errors:  # the explanation ends with the classes
             outcomes = [_remove_class(outcome) for outcome in outcomes]
-        lines.append(_format_key_line(host, outcomes, check_mode))
         explanation = failure_lines.format_errors(own_errors, key)
         first_host = first_hosts.setdefault(tuple(explanation), host)
         if explanation and first_host != host:
             explanation = [escape_controls(f"  The same error as on {first_host}.")]
-        lines += explanation
-    return lines
+        entries[host, key] = [_format_key_line(host, outcomes, check_mode), *explanation]
+    return entries
 
 
 def _format_services(keys: Keys) -> Iterator[str]:

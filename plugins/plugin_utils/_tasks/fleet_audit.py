@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import replace
-from itertools import islice
 from typing import Any
 
 from ...module_utils._errors import FormatError, OptionError, StateError, VaultForbidden
@@ -62,7 +61,7 @@ from .._report import audit_files
 from .._status import status_data, unlisted_hosts
 from .._status.undeclared_items import InventoryItems
 
-#: The most findings in the module's result if all are stored in a file. Ansible takes minutes to pass on many.
+#: The findings of any kind in the result if all are stored in a file. Ansible takes minutes to pass on many.
 _MAX_RETURNED_FINDINGS = 100
 
 
@@ -166,9 +165,14 @@ def _shorten_outcome(outcome: protocol.Outcome) -> protocol.Outcome:
 
 
 def _list_most_severe(outcome: protocol.Outcome) -> list[protocol.FindingRow]:
-    """Return the most severe findings that are not accepted."""
-    unaccepted = (row for row in outcome["findings"] if row["accepted"] is None)
-    return list(islice(unaccepted, _MAX_RETURNED_FINDINGS))
+    """Return the most severe findings that are not accepted, and then the first of each kind that they lack."""
+    rows: list[protocol.FindingRow] = []
+    kinds = set()
+    for row in outcome["findings"]:
+        if row["accepted"] is None and (len(rows) < _MAX_RETURNED_FINDINGS or row["id"] not in kinds):
+            rows.append(row)
+            kinds.add(row["id"])
+    return rows
 
 
 def perform_audit(task: ControllerTask[protocol.Options]) -> protocol.Result:
