@@ -6,13 +6,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from ..module_utils._formats.names import escape_controls
 from ..module_utils._protocol.common import TaskResult
-from ..module_utils._protocol.key_services import Options
+from ..module_utils._protocol.key_services import CONFIRM, Options
 from ..modules.key_services import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
@@ -40,6 +41,11 @@ class ActionModule(LifecycleAction):
         if result.get("failed"):
             raise KeysFailed(result)
         return result
+
+    def _sum_configured_waits(self, options: Mapping[str, Any]) -> int:
+        if options.get("step") != CONFIRM.name:
+            return 0
+        return sum(item["verify"]["timeout"] for item in options["keys"] if item.get("verify"))
 
     def _manage(self, name: str, state: str, is_query: bool) -> TaskResult:
         """Run the service manager, and show what it has changed."""

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from ..module_utils import _options
@@ -37,6 +38,10 @@ class ActionModule(LifecycleAction):
         if self._user_options.get("volumes") is None:
             return None
         return super()._open_vault(name, options)
+
+    def _sum_configured_waits(self, options: Mapping[str, Any]) -> int:
+        search = options.get("search")
+        return int(search["max_seconds"]) if search else 0
 
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         volumes = task.params["volumes"]

@@ -14,6 +14,7 @@
 - ``_low_level_execute_command`` pipes that script to the host's Python. Over SSH, the task's ``HostProcess`` gets it.
 - The ssh plugin calls ``_send_initial_data`` with its client, once become has succeeded. ``_lend_ssh_client`` replaces
   it to start that process.
+- The connection's ``_shell.tmpdir`` is what Ansible removes from the host after a task; a silent host has it reset.
 - ``_is_pipelining_enabled`` decides whether the module is piped to the host or written to a file there.
 - ``finalize_task_arg`` evaluates an option. Since ansible-core 2.19, an error there is printed three times, with the
   role's source code. An error from one of our filters or lookups is therefore converted to an ordinary task failure.
@@ -49,6 +50,7 @@ import os
 import re
 import shlex
 import subprocess
+import traceback
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO, Any
@@ -69,8 +71,8 @@ from ...module_utils import _sync_points
 from ...module_utils._errors import AnsibleNotKnown, HostError, OptionError
 from ...module_utils._formats.names import escape_controls
 from ...module_utils._protocol.common import TaskResult
-from . import host_output, host_process, sudo_settings
-from .variable_names import KEYS, REUSE_PROCESS, list_key_lists
+from . import host_output, host_process, scheduled_run, step_deadlines, sudo_settings
+from .variable_names import KEYS, REUSE_PROCESS, STEP_TIMEOUT, list_key_lists
 
 _OWN_PLUGIN_FAILED = re.compile(r"The (?:filter|lookup) plugin 'keyops\.lifecycle\.\w+' failed: (.+)", re.DOTALL)
 #: The only member of an option that could not be evaluated.
@@ -131,6 +133,10 @@ class ModuleRunner(ActionBase):
     _host_process: host_process.HostProcess | None = None
     #: The module that ``run_module`` is running, if that process may run it.
     _module_for_process: str | None = None
+    #: The play's variables.
+    _variables: dict[str, Any]
+    #: The seconds that the options of the running step let it wait or search on its host.
+    _configured_wait = 0
 
     @classmethod
     def prepare_worker(cls) -> None:
@@ -157,6 +163,7 @@ class ModuleRunner(ActionBase):
         filtered: list[list[str]] = []
         self._filtered = filtered
         self._module_for_process = name.rpartition(".")[2] if self._may_use_process(name, task_vars) else None
+        self._configured_wait = self._sum_configured_waits(options)
         with buffered_python():
             result = self._execute_module(module_name=name, module_args=options, task_vars=task_vars)
         if not filtered:
@@ -215,8 +222,11 @@ class ModuleRunner(ActionBase):
         action._host_process = self._host_process
         if configure:
             configure(action)
+        # The collection's actions set a deadline for each of their steps.
+        deadline = contextlib.nullcontext() if isinstance(action, ModuleRunner) else self._limit_silence()
         try:
-            result = dict(action.run(task_vars=task_vars))
+            with deadline:
+                result = dict(action.run(task_vars=task_vars))
         except AnsibleConnectionFailure:
             raise
         except AnsibleError as error:
@@ -229,6 +239,19 @@ class ModuleRunner(ActionBase):
     def mask_module_options(self, options: dict[str, Any]) -> None:
         """Mask the secrets in a module's options in place, once Ansible has built the payload for the host."""
         raise NotImplementedError
+
+    def _sum_configured_waits(self, options: Mapping[str, Any]) -> int:
+        """Return the seconds that a step with these options may take on top of its deadline."""
+        return 0
+
+    def _get_target_host(self) -> str:
+        """Return the name of the host on which the task's module runs."""
+        return str(self._delegated_host or self._variables.get("inventory_hostname", "localhost"))
+
+    def _get_target_variables(self, task_vars: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return the unevaluated variables of that host."""
+        variables: Mapping[str, Any] = task_vars.get("ansible_delegated_vars", {}).get(self._delegated_host, task_vars)
+        return variables
 
     @property
     def _action_name(self) -> str:
@@ -422,7 +445,7 @@ class ModuleRunner(ActionBase):
         """Return whether the task's process may run a module. Raise OptionError if the user's variable is invalid."""
         if self._host_process is None or module.startswith("ansible.") or not _supports_process(self._connection):
             return False
-        variables = task_vars.get("ansible_delegated_vars", {}).get(self._delegated_host, task_vars)
+        variables = self._get_target_variables(task_vars)
         if REUSE_PROCESS not in variables:
             return True
         try:
@@ -430,7 +453,38 @@ class ModuleRunner(ActionBase):
         except TypeError as error:
             raise OptionError(f"{REUSE_PROCESS}: set it to true or false") from error
 
+    def _read_step_timeout(self) -> int:
+        """Return the seconds for which the host may stay silent, or 0 for no limit. Raise OptionError if invalid."""
+        variables = self._get_target_variables(self._variables)
+        if STEP_TIMEOUT in variables:
+            return step_deadlines.parse(evaluate(self._templar, variables, STEP_TIMEOUT))
+        return step_deadlines.choose_default(scheduled_run.read(self._variables))
+
+    @contextlib.contextmanager
+    def _limit_silence(self, configured_wait: int = 0) -> Iterator[None]:
+        """Raise AnsibleConnectionFailure if the block waits for the host beyond its deadline, or one already has."""
+        timeout = self._read_step_timeout()
+        if not timeout:
+            yield
+            return
+
+        host = self._get_target_host()
+        if step_deadlines.is_silent(host, self._variables):
+            raise AnsibleConnectionFailure(step_deadlines.explain_silence(timeout))
+        try:
+            with step_deadlines.interrupt_after(timeout + configured_wait):
+                yield
+        except step_deadlines.DeadlinePassed as interruption:
+            step_deadlines.note_silent(host, self._variables)
+            _abandon_connection(self._connection, interruption)
+            raise AnsibleConnectionFailure(step_deadlines.explain_silence(timeout + configured_wait)) from None
+
     def _low_level_execute_command(self, cmd: str, *args: Any, **kwargs: Any) -> Any:
+        """Run a command on the host, within the step's deadline."""
+        with self._limit_silence(self._configured_wait):
+            return self._execute_on_host(cmd, *args, **kwargs)
+
+    def _execute_on_host(self, cmd: str, *args: Any, **kwargs: Any) -> Any:
         """Run a module's script in the task's process if that is possible, and any other command as Ansible does."""
         execute = super()._low_level_execute_command
         process = self._host_process
@@ -486,6 +540,18 @@ def _supports_process(connection: Any) -> bool:
         return False
     has_login_password = connection.get_option("password") or connection._play_context.password
     return not has_login_password and connection._shell.SHELL_FAMILY == "sh"
+
+
+def _abandon_connection(connection: Any, interruption: BaseException) -> None:
+    """End the SSH client whose wait was interrupted. The child of another connection may be the step, and stays."""
+    connection._shell.tmpdir = None
+    if connection.transport != "ssh":
+        return
+    # The ssh plugin has its client only in local variables.
+    for frame, _line in traceback.walk_tb(interruption.__traceback__):
+        for value in frame.f_locals.values():
+            if isinstance(value, subprocess.Popen):
+                value.terminate()
 
 
 class _ClientTaken(BaseException):

@@ -188,7 +188,7 @@ class _Pipes:
         """Send a message, and read output until the marker. Return False if the output or the time ends first."""
         try:
             return self._exchange(message, marker, deadline)
-        except BaseException:  # the task's timeout or an interrupt, which must not wait for the step
+        except BaseException:  # a timeout or an interrupt, which must not wait for the step
             self._client.kill()
             raise
 

@@ -176,8 +176,6 @@ class LifecycleAction(ModuleRunner):
     #: Whether a routine or an errand runs this action. That learns how far it came, and decides whether its host fails.
     is_called = False
 
-    #: The play's variables.
-    _variables: dict[str, Any]
     #: The options as the user gave them. The task itself keeps only a masked copy.
     _user_options: dict[str, Any]
     #: Warnings about options that may not mean what the user typed, and about a newly created vault.
@@ -254,10 +252,6 @@ class LifecycleAction(ModuleRunner):
             self._shared_keys = frozenset(self._sharing.list_keys(self._get_target_host(), self._user_options))
             self._shared_hsms = frozenset(key.hsm for key in self._shared_keys)
             locks.enter_context(shared_hsms.hold(self._shared_hsms, self._is_check_mode))
-
-    def _get_target_host(self) -> str:
-        """Return the name of the host on which the task's module runs."""
-        return str(self._delegated_host or self._variables.get("inventory_hostname", "localhost"))
 
     def _is_delegated_outside_inventory(self) -> bool:
         """Return whether the module runs on a host whose connection settings and other variables this run lacks."""

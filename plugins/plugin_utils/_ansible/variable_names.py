@@ -5,7 +5,7 @@
 """Find mistyped variables. The valid names are read from the roles and playbooks, so no separate list can go stale.
 
 A variable that users set is listed in a role's argument spec, or is used by a playbook that does not define it. Only
-the setting of connections belongs to neither. Every other name with the prefix is a result for plays to read.
+the settings of connections belong to neither. Every other name with the prefix is a result for plays to read.
 Internal names begin with ``__keyops_`` and are not checked.
 """
 
@@ -23,6 +23,9 @@ KEYS = "keyops_keys"
 KEY_LIST_PREFIX = f"{KEYS}__"
 #: Set to false, it makes each step on an SSH host a call of its own. Every action reads it.
 REUSE_PROCESS = "keyops_reuse_process"
+#: The seconds for which a host may stay silent during a step. Every action reads it.
+STEP_TIMEOUT = "keyops_step_timeout"
+_CONNECTION_SETTINGS = {REUSE_PROCESS, STEP_TIMEOUT}
 
 _COLLECTION = Path(__file__).parents[3]
 _NAME = re.compile(rf"\b{PREFIX}[a-z0-9_]+")
@@ -50,7 +53,7 @@ def find_unknown(variables: Mapping[str, object], given: Iterable[str] = ()) -> 
     """
     names = {name for name in variables if name.startswith(PREFIX)} - _FACTS
     names.difference_update(list_key_lists(names))
-    unknown = names - _list_all() - _INPUTS - {REUSE_PROCESS}
+    unknown = names - _list_all() - _INPUTS - _CONNECTION_SETTINGS
     read_only = names.intersection(given) - list_settable() - _INPUTS
     return sorted(name for name in unknown | read_only if not _is_registered(variables[name]))
 
@@ -96,7 +99,7 @@ def find_nearest(name: str) -> str:
 @functools.cache
 def list_settable() -> frozenset[str]:
     """Return the names of the variables that users may set."""
-    names = _find_names(_OPTION, "roles/*/meta/argument_specs.yml") | {REUSE_PROCESS}
+    names = _find_names(_OPTION, "roles/*/meta/argument_specs.yml") | _CONNECTION_SETTINGS
     for playbook in _read_texts("playbooks/*.yml"):
         names |= set(_NAME.findall(playbook)) - set(_DEFINED_BY_PLAYBOOK.findall(playbook))
     return frozenset(names)

@@ -177,3 +177,22 @@ def test_more_tasks_at_once_than_sshd_allows_sessions(site):
     hosts = [f"alias{number}" for number in range(15)]
     site.provision(hosts=hosts, ansible_ssh_timeout=120)
     assert len({site.verify(host) for host in hosts}) == len(hosts)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("reuses_process", [True, False])
+def test_a_silent_step_makes_its_host_unreachable_and_is_not_killed(site, reuses_process):
+    python = site.install_python(PAUSING_PYTHON)
+    (site.root / "run/armed").touch()
+
+    output = site.provision(
+        4, ansible_python_interpreter=python, keyops_step_timeout=20, keyops_reuse_process=reuses_process
+    )
+
+    assert "no answer within 20 seconds" in output
+    assert site.find_processes("test-python")
+    site.controller.run("pgrep", "-f", f"^ssh .*{site.fleet.folder}.*test-python", code=1)
+    (site.root / "run/waiting").unlink()
+    wait(lambda: not site.find_processes("test-python"), "the step does not end")
+    site.provision()
+    site.verify()

@@ -1,0 +1,105 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""Decide how long a host may stay silent during one step, and stop waiting for it then.
+
+- Only the wait is interrupted. The step may still be running, as after a lost connection.
+- A play waits for a silent host once. Its later steps there do not start, so they cannot overlap that one.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import signal
+import time
+from collections.abc import Iterator, Mapping
+from typing import Any, NoReturn
+
+from ...module_utils._errors import OptionError
+from . import run_notes
+from .scheduled_run import ScheduledRun
+from .variable_names import STEP_TIMEOUT
+
+#: How the message for a missed deadline begins.
+SILENCE = "A step gave no answer"
+
+_SHARE_OF_TIME_LIMIT = 0.1
+#: In seconds. However short a job's limit is, a healthy host needs time to log in and start Python.
+_MIN_DEFAULT = 15
+_MAX_TIMEOUT = 7 * 86400
+#: Code that cleans up after the interruption may wait for the host again, so the alarm repeats.
+_REPEAT_SECONDS = 1.0
+_AT_ONCE = 0.001
+
+
+class DeadlinePassed(BaseException):
+    """Leaves a connection plugin, which would retry after an ordinary exception."""
+
+
+def choose_default(run: ScheduledRun | None) -> int:
+    """Return the seconds that a step has without ``keyops_step_timeout``; 0 stands for no deadline."""
+    if run is None:
+        return 0
+    share = math.ceil(run.time_limit * _SHARE_OF_TIME_LIMIT)
+    return min(max(share, _MIN_DEFAULT), _MAX_TIMEOUT)
+
+
+def parse(value: object) -> int:
+    """Return the seconds in a value of ``keyops_step_timeout``, or raise OptionError."""
+    text = str(value).strip()
+    if not text.isdecimal() or int(text) > _MAX_TIMEOUT:
+        raise OptionError(
+            f"{STEP_TIMEOUT}: give a whole number of seconds up to {_MAX_TIMEOUT}, such as 300, or 0 for no deadline"
+        )
+    return int(text)
+
+
+def note_silent(host: str, variables: Mapping[str, Any]) -> None:
+    """Note for the rest of the play that a host has missed a deadline."""
+    run_notes.add(_name_topic(variables), host)
+
+
+def is_silent(host: str, variables: Mapping[str, Any]) -> bool:
+    """Return whether a host has missed a deadline in this play."""
+    return host in run_notes.read(_name_topic(variables))
+
+
+def explain_silence(seconds: int) -> str:
+    """Return why a host counts as unreachable, with the remedy."""
+    return (
+        f"{SILENCE} within {seconds} seconds, and may still be running. Look for a process that hangs on "
+        f"the host, and run again. If the host is only slow, raise {STEP_TIMEOUT}"
+    )
+
+
+@contextlib.contextmanager
+def interrupt_after(seconds: float) -> Iterator[None]:
+    """Raise DeadlinePassed within the block once the time is over. The alarm of a task's ``timeout`` stays in force."""
+    task_seconds, _interval = signal.getitimer(signal.ITIMER_REAL)
+    if 0 < task_seconds <= seconds:
+        yield
+        return
+
+    start = time.monotonic()
+    task_handler = signal.signal(signal.SIGALRM, _interrupt)
+    try:
+        try:
+            signal.setitimer(signal.ITIMER_REAL, seconds, _REPEAT_SECONDS)
+            yield
+        finally:
+            signal.setitimer(signal.ITIMER_REAL, 0)
+    finally:
+        signal.signal(signal.SIGALRM, task_handler)
+        elapsed = time.monotonic() - start
+        remaining = max(task_seconds - elapsed, _AT_ONCE) if task_seconds else 0
+        signal.setitimer(signal.ITIMER_REAL, remaining)
+
+
+def _interrupt(_signal_number: int, _frame: object) -> NoReturn:
+    raise DeadlinePassed
+
+
+def _name_topic(variables: Mapping[str, Any]) -> str:
+    return f"silent hosts in the play {variables.get('ansible_play_name')}"
