@@ -33,6 +33,8 @@ action_groups:
     - _start_result
     - _require_hosts
     - _refuse_mistakes
+    - _plan_batches
+    - _end_batch
     - _check_wrapper
     - _sample_hosts
     - _validate_inventory

@@ -25,3 +25,6 @@
         result_of: "{{ __keyops_result_of | default(omit) }}"
         is_part: "{{ __keyops_sets_no_result | default(false) }}"
       run_once: true
+
+    - name: Plan the batches of a scheduled rotation
+      ansible.builtin.import_tasks: ../tasks/{{ 'plan_batches' if __keyops_plans_batches | default(false) | bool else 'nothing' }}.yml

@@ -13,7 +13,7 @@
     steps: ["{{ __keyops_role }}"]
     result_of: "{{ __keyops_role }}"
     is_part: "{{ __keyops_sets_no_result | default(false) }}"
-    after_batches: true
+    after_batches: serial
     warns_of_mistakes: true
   run_once: true
 

@@ -38,24 +38,16 @@
 - name: Run the role, and defer a failure
   vars:
     __keyops_in_batches: true
+    __keyops_defers_shared_keys: true
   block:
     - name: Connect to the host
-      ansible.builtin.raw: "true"  # the role may have to install Python first
+      keyops.lifecycle._require_reachable:
       vars:
         ansible_become: false
-      register: __keyops_connection
-      ignore_unreachable: true
       check_mode: false
-      changed_when: false
-      failed_when: false  # only the connection counts, and the next task checks it
       when:
         - __keyops_role != 'rotate'  # it still has the CRLs of a host's CAs renewed, and then fails that host itself
         - (lookup('keyops.lifecycle.declared_keys', default=none) or keyops_keys | default([])) != [] or keyops_tokens | default([]) != []
-
-    - name: Fail if the host is unreachable
-      keyops.lifecycle._require_reachable:
-        cause: "{{ __keyops_connection.msg | default('see above') }}"
-      when: __keyops_connection is unreachable
 
     - name: Run the role
       ansible.builtin.import_tasks: run_{{ __keyops_role }}.yml

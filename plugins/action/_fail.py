@@ -13,7 +13,8 @@ from ..module_utils._protocol.common import TaskResult
 from ..modules._fail import ARGUMENT_SPEC
 from ..plugin_utils._ansible import failures, guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._ansible.lifecycle_action import HostUnreachable, LifecycleAction
+from ..plugin_utils._report import unreachable_hosts
 
 
 class ActionModule(LifecycleAction):
@@ -26,7 +27,11 @@ class ActionModule(LifecycleAction):
     @staticmethod
     def process(task: ControllerTask[Options]) -> TaskResult:
         """Return one failed result for all the failures."""
-        return failures.repeat(task.params["failures"])
+        result = failures.repeat(task.params["failures"])
+        failure = failures.Failure.read(result)
+        if task.params["reports_unreachable"] and unreachable_hosts.is_unreachable(failure):
+            raise HostUnreachable(failure.message)
+        return result
 
     def _mask(self, options: dict[str, Any]) -> dict[str, Any]:
         """Hide the failures from callbacks, because a message from Ansible may quote a variable with a secret."""

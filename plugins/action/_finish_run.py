@@ -15,6 +15,7 @@ from ..modules._finish_run import ARGUMENT_SPEC
 from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.ansible_internals import evaluate
 from ..plugin_utils._ansible.controller_task import ControllerTask
+from ..plugin_utils._batches import timetable
 from ..plugin_utils._report import job_artifact, job_result, play_hosts, summary
 from ..plugin_utils._validation import inventory_mistakes
 from ..plugin_utils._validation.inventory_action import InventoryAction
@@ -29,6 +30,7 @@ class ActionModule(InventoryAction):
     def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
         options = task.params
         result: TaskResult = {"changed": False}
+        postponed = self._close_timetable() if options["after_batches"] == "scheduled" else []
         own_name = self._variables["inventory_hostname"]
         active = self._variables["ansible_play_hosts"]
         everyone = self._variables["ansible_play_hosts_all"]
@@ -44,11 +46,26 @@ class ActionModule(InventoryAction):
             for warning in inventory_mistakes.list_closing_warnings(self._read_play_hosts()):
                 self._warn(warning)  # at once, so that the summary comes last
         if options["steps"]:
-            result["msg"] = summary.format_summary([own] if runs_alone else hosts, options["steps"], task.check_mode)
+            summarized = [own] if runs_alone else hosts
+            result["msg"] = summary.format_summary(summarized, options["steps"], task.check_mode, postponed)
             self._show_report(result["msg"])
         if is_last and options["result_of"]:
             for_play = replace(own, has_failed=len(active) < len(everyone))
             read_variable = partial(evaluate, self._templar, self._variables)
             job = job_result.read(options["result_of"], hosts, for_play, read_variable)
+            job.add_postponed(postponed)
             result.update(job_artifact.finish(job, options["is_part"]))
         return result
+
+    def _close_timetable(self) -> list[str]:
+        """Count the hosts of all scheduled batches as hosts of this play, and return the postponed ones."""
+        planned = timetable.load()
+        timetable.discard()
+        if planned.batches:
+            active = {*self._variables["ansible_play_hosts"], *planned.succeeded_hosts}
+            self._variables = {
+                **self._variables,
+                "ansible_play_hosts": sorted(active),
+                "ansible_play_hosts_all": planned.list_started_hosts(),
+            }
+        return planned.postponed_hosts

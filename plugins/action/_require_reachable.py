@@ -9,9 +9,9 @@ from __future__ import annotations
 from ..module_utils._protocol._require_reachable import Options
 from ..module_utils._protocol.common import TaskResult
 from ..modules._require_reachable import ARGUMENT_SPEC
-from ..plugin_utils._ansible import failures, guards
+from ..plugin_utils._ansible import guards
 from ..plugin_utils._ansible.controller_task import ControllerTask
-from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
+from ..plugin_utils._ansible.lifecycle_action import HostUnreachable, LifecycleAction
 
 
 class ActionModule(LifecycleAction):
@@ -21,10 +21,11 @@ class ActionModule(LifecycleAction):
     declared_guards = guards.Guards(destroys=(), policy=())
     _requires_connection = False
 
-    @staticmethod
-    def process(task: ControllerTask[Options]) -> TaskResult:
-        """Return a failure that a playbook can rescue, which an unreachable host is not."""
-        if task.is_offline_host(task.host):
-            return {"changed": False}
-        message = f"the host is unreachable: {task.params['cause']}"
-        return failures.repeat([{"error_class": "HostError", "msg": message}])
+    def _run_entry_file(self, task: ControllerTask[Options]) -> TaskResult:
+        try:
+            # The role may have to install Python first. Only the connection counts, and not the command's result.
+            self.run_action("ansible.builtin.raw", {"_raw_params": "true"}, self._variables)
+        except HostUnreachable:
+            if not task.is_offline_host(task.host):
+                raise
+        return {"changed": False}

@@ -19,6 +19,7 @@ from ..plugin_utils._ansible.controller_task import ControllerTask
 from ..plugin_utils._ansible.disk_variable import DiskVariable
 from ..plugin_utils._ansible.host_reply import AnyHostReply
 from ..plugin_utils._ansible.lifecycle_action import HostUnreachable, LifecycleAction
+from ..plugin_utils._batches import timetable
 from ..plugin_utils._certificates import absent_cas
 from ..plugin_utils._declaration import declared_keys
 from ..plugin_utils._disks.disk_guard import DiskVaultGuard
@@ -61,6 +62,7 @@ class ActionModule(LifecycleAction):
     def run(self, tmp: Any = None, task_vars: dict[str, Any] | None = None) -> TaskResult:
         """Rotate the keys, and add what the role and the other hosts need."""
         result = super().run(tmp, task_vars)
+        rotation_peers.announce(str(self._variables.get("inventory_hostname")), result)
         if "progress" not in result:
             return result
         progress = Progress.load(result["progress"])
@@ -68,7 +70,6 @@ class ActionModule(LifecycleAction):
         if progress.names:  # without facts, they are those of the keys' certificates
             unknown_names.add_to_rows(progress.requests.waiting, progress.names)
             result["progress"] = progress.dump()
-        rotation_peers.announce(str(self._variables.get("inventory_hostname")), result)
         return result
 
     def _read_progress(self) -> Progress | None:
@@ -144,6 +145,7 @@ class ActionModule(LifecycleAction):
         peers = Peers(
             names=others,
             has_later_batches=self._has_later_batches(),
+            are_sharers_in_batch=lambda: task.host in timetable.load().compared_hosts,
             list_keys=self._list_keys,
             have_all_answered=self._have_all_answered,
             uses_other_vault=task.uses_other_vault,

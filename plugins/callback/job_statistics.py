@@ -17,8 +17,9 @@ description:
     the log's head. The runner of the role C(schedule) converts it to metrics.
   - It also names the hosts and keys that failed, including lost keys, and has each key's outcome and its certificate's
     expiry time after a rotation. Of a failing audit, it has the lost keys among the 100 most severe findings.
+  - If the run is terminated, the file names the hosts for which it was waiting.
   - For the playbook C(people), it has the numbers of people who are listed, have a change or have a problem.
-  - Only numbers, key references and one digest are read from the results of M(keyops.lifecycle.key_archive),
+  - Only numbers, key references, error classes and a digest are read from M(keyops.lifecycle.key_archive),
     M(keyops.lifecycle.disk_keys), M(keyops.lifecycle.provisioned_keys), M(keyops.lifecycle.private_key),
     M(keyops.lifecycle.rotated_keys), M(keyops.lifecycle.fleet_audit) and M(keyops.lifecycle.lifecycle_log_info).
     Tasks with C(no_log) are not counted.
@@ -37,6 +38,12 @@ author:
   - keyops.lifecycle maintainers (@keyops)
 """
 
+import atexit
+import io
+import os
+import signal
+import sys
+import time
 from pathlib import Path
 from typing import Any
 
@@ -44,10 +51,14 @@ from ansible.plugins.callback import CallbackBase
 
 from ..plugin_utils._ansible.ansible_internals import get_callback_host, unpack_callback_result
 from ..plugin_utils._ansible.job_statistics import Statistics, name_counted_module
+from ..plugin_utils._report.host_progress import HostProgress
+
+#: In seconds. Only a run that is killed without notice loses the results since the last write.
+_WRITE_INTERVAL = 30
 
 
 class CallbackModule(CallbackBase):
-    """Count finished tasks, and write the file after each counted one, so that a killed run leaves its statistics."""
+    """Count finished tasks. Write the file when the run ends or is terminated, and at intervals until then."""
 
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"
@@ -58,6 +69,41 @@ class CallbackModule(CallbackBase):
         """Initialize the Ansible callback with empty statistics."""
         super().__init__(*arguments, **options)
         self._statistics = Statistics()
+        self._progress = HostProgress()
+        self._main_process = os.getpid()
+        self._last_write = time.monotonic()
+        self._is_prepared = False
+
+    def v2_playbook_on_start(self, playbook: Any) -> None:
+        """Prepare to leave complete output and statistics if the run ends early."""
+        if self._is_prepared or not self.get_option("path"):
+            return
+        self._is_prepared = True
+        if isinstance(sys.stdout, io.TextIOWrapper):  # Ansible does not flush its output to a file
+            sys.stdout.reconfigure(line_buffering=True)
+        atexit.register(self._write_statistics)
+
+        def write_and_terminate(signal_number: int, _frame: object) -> None:
+            try:
+                self._write_statistics()
+            finally:
+                signal.signal(signal_number, former_handler)
+                signal.raise_signal(signal_number)
+
+        former_handler = signal.getsignal(signal.SIGTERM)
+        signal.signal(signal.SIGTERM, write_and_terminate)
+
+    def v2_playbook_on_play_start(self, play: Any) -> None:
+        """Record that the previous play or batch has ended."""
+        self._progress.end_batch()
+
+    def v2_runner_on_start(self, host: Any, task: Any) -> None:
+        """Record that the run waits for a host."""
+        self._progress.start_task(str(host.get_name()), _name_action(task))
+
+    def v2_runner_on_skipped(self, result: Any) -> None:
+        """Record that the run no longer waits for a host."""
+        self._progress.awaited.discard(get_callback_host(result))
 
     def v2_runner_on_ok(self, result: Any) -> None:
         """Add the result of a task that succeeded on a host to the statistics."""
@@ -76,30 +122,36 @@ class CallbackModule(CallbackBase):
 
     def v2_playbook_on_stats(self, stats: Any) -> None:
         """Record the failed and unreachable hosts at the end of the playbook."""
+        self._progress.end_batch()
         self._statistics.finish(stats.failures, stats.dark)
         self._write_statistics()
 
     def _record_failure(self, result: Any) -> None:
-        self._statistics.take_failure(get_callback_host(result))
-        self._write_statistics()
+        host = get_callback_host(result)
+        self._statistics.take_failure(host, self._progress.is_unreachable(host))
 
     def _count_task_result(self, result: Any, status: dict[str, Any] | None = None) -> None:
-        """If a task has worked on keys or verified the event log, count its result and rewrite the statistics file.
-
-        ``status`` has the flag ``failed`` or ``unreachable`` to add to the result.
-        """
+        """Count a task's result. ``status`` has the flag ``failed`` or ``unreachable`` to add to it."""
         task, returned = unpack_callback_result(result)
+        host = get_callback_host(result)
         outcome = {**returned, **(status or {})}
-        action = name_counted_module(getattr(task, "resolved_action", None) or task.action)
+        self._progress.end_task(host, _name_action(task), outcome)
+
+        module = name_counted_module(_name_action(task))
         check_mode = bool(task.check_mode)
-        has_counts = self._statistics.take(action, outcome, task.args or {}, check_mode)
-        has_keys = self._statistics.take_keys(get_callback_host(result), action, outcome, check_mode)
-        has_people = self._statistics.take_people(get_callback_host(result), action, outcome)
-        if has_counts or has_keys or has_people:
+        self._statistics.take(module, outcome, task.args or {}, check_mode)
+        self._statistics.take_keys(host, module, outcome, check_mode)
+        self._statistics.take_people(host, module, outcome)
+        if time.monotonic() - self._last_write >= _WRITE_INTERVAL:
             self._write_statistics()
 
     def _write_statistics(self) -> None:
         """Write the statistics to the file that the option ``path`` names, if it is set."""
         path = self.get_option("path")
-        if path:
-            self._statistics.write(Path(path))
+        if path and os.getpid() == self._main_process:  # a worker inherits the signal handler, and outdated statistics
+            self._statistics.write(Path(path), **self._progress.dump())
+        self._last_write = time.monotonic()
+
+
+def _name_action(task: Any) -> str:
+    return str(getattr(task, "resolved_action", None) or task.action)

@@ -20,6 +20,11 @@ options:
     type: list
     elements: dict
     required: true
+  reports_unreachable:
+    description: Whether a host that has failed in a batch because it did not answer becomes unreachable again.
+    type: bool
+    default: false
+    version_added: 1.6.0
 extends_documentation_fragment:
   - keyops.lifecycle.attributes.info
   - keyops.lifecycle.attributes
@@ -42,7 +47,10 @@ error_class:
 
 from ..module_utils._module import fail_as_controller_only
 
-ARGUMENT_SPEC = {"failures": {"type": "list", "elements": "dict", "required": True}}
+ARGUMENT_SPEC = {
+    "failures": {"type": "list", "elements": "dict", "required": True},
+    "reports_unreachable": {"type": "bool", "default": False},
+}
 
 
 def main() -> None:

@@ -30,9 +30,9 @@ options:
     type: bool
     default: false
   after_batches:
-    description: Whether the hosts have run in batches, whose failures are deferred until after this task.
-    type: bool
-    default: false
+    description: The kind of batches in which the hosts have run, if any. Their failures follow this task.
+    type: str
+    choices: [serial, scheduled]
   warns_of_mistakes:
     description: Whether to warn of mistakes in the inventory, because no role does.
     type: bool
@@ -75,7 +75,7 @@ ARGUMENT_SPEC = {
     },
     "result_of": {"type": "str"},
     "is_part": {"type": "bool", "default": False},
-    "after_batches": {"type": "bool", "default": False},
+    "after_batches": {"type": "str", "choices": ["serial", "scheduled"]},
     "warns_of_mistakes": {"type": "bool", "default": False},
 }
 

@@ -14,11 +14,7 @@ version_added: 1.4.0
 description:
   - Only the collection's roles and playbooks use this module. Its options and return values may change in any release.
   - The host of an offline CA does not fail here. The role decides whether it needs that host.
-options:
-  cause:
-    description: The error of the connection.
-    type: raw
-    required: true
+options: {}
 extends_documentation_fragment:
   - keyops.lifecycle.attributes.info
   - keyops.lifecycle.attributes
@@ -29,8 +25,6 @@ author:
 EXAMPLES = r"""
 - name: Fail if the host is unreachable
   keyops.lifecycle._require_reachable:
-    cause: "{{ connection.msg }}"
-  when: connection is unreachable
 """
 
 RETURN = r"""
@@ -42,7 +36,7 @@ error_class:
 
 from ..module_utils._module import fail_as_controller_only
 
-ARGUMENT_SPEC = {"cause": {"type": "raw", "required": True}}
+ARGUMENT_SPEC: dict[str, object] = {}
 
 
 def main() -> None:

@@ -94,6 +94,7 @@ SUBJECTS = [
     "_escrow",
     "_copies",
     "_declaration",
+    "_batches",
     "_recoverability",
     "_removal",
     "_operations",

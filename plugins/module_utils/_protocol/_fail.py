@@ -12,3 +12,4 @@ class Options(TypedDict):
     """The module's options."""
 
     failures: list[dict[str, Any]]
+    reports_unreachable: bool

@@ -14,5 +14,5 @@ class Options(TypedDict):
     steps: list[str]
     result_of: str | None
     is_part: bool
-    after_batches: bool
+    after_batches: str | None
     warns_of_mistakes: bool

@@ -9,6 +9,4 @@ from typing import TypedDict
 
 
 class Options(TypedDict):
-    """The module's options."""
-
-    cause: str
+    """The module has no options."""

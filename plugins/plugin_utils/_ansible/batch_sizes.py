@@ -12,7 +12,7 @@ from collections.abc import Collection, Mapping
 from ...module_utils._errors import InventoryMistake
 
 VARIABLE = "keyops_serial"
-#: The playbooks that take ``keyops_serial`` set this variable while their role runs in batches.
+#: The playbooks set this variable while their role runs in batches, of ``keyops_serial`` or of a scheduled job.
 IN_BATCHES = "__keyops_in_batches"
 
 _SIZE = re.compile(r"[0-9]{1,9}|(100|[1-9][0-9]?)%")

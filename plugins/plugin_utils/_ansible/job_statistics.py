@@ -68,10 +68,11 @@ class Statistics:
     failed_keys: dict[str, list[str]] = field(default_factory=dict)
     people: dict[str, dict[str, int]] = field(default_factory=dict)
 
-    def take_failure(self, host: str) -> None:
+    def take_failure(self, host: str, is_unreachable: bool = False) -> None:
         """Record that a task has failed on a host, in case the run is killed before ``finish``."""
         if host not in self.failed_hosts:
             self.failed_hosts.append(host)
+            self.hosts["unreachable" if is_unreachable else "failed"] += 1
 
     def finish(self, failures: Mapping[str, int], unreachable: Mapping[str, int]) -> None:
         """Record Ansible's final counts of failed tasks by host. They leave out the failures that were rescued."""
@@ -184,12 +185,12 @@ class Statistics:
             verified_head = {"number": number, "digest": digest}
         self.log = {"valid": valid, "problems": len(problems), "head": verified_head}
 
-    def write(self, path: Path) -> None:
-        """Replace the statistics file atomically, readable only by its owner."""
+    def write(self, path: Path, **more: object) -> None:
+        """Replace the statistics file atomically, readable only by its owner. ``more`` has further members for it."""
         draft = path.with_name(f".{path.name}.{os.getpid()}")
         descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
         with os.fdopen(descriptor, "w", encoding="utf-8") as file:
-            file.write(json.dumps({"format": FORMAT, **vars(self)}))
+            file.write(json.dumps({"format": FORMAT, **vars(self), **more}))
         os.replace(draft, path)
 
 

@@ -28,6 +28,7 @@ from . import causes, unreachable_hosts
 from .failure_lines import shorten
 from .key_outcomes import KeyOutcome, read_outcomes
 from .play_hosts import Host
+from .summary import describe_postponed
 
 if TYPE_CHECKING:
     from ...module_utils._protocol.fleet_audit import FindingRow
@@ -69,6 +70,12 @@ class JobResult:
     counts: dict[str, int] = field(default_factory=dict)
     failures: Failures = field(default_factory=list)
     request_id: str | None = None
+
+    def add_postponed(self, hosts: Sequence[str]) -> None:
+        """Count the run as failed if a scheduled job had no time for some hosts."""
+        if hosts:
+            self.outcome = "failed"
+            self.failures.append(("", Failure(describe_postponed(hosts))))
 
     def export(self, head: Head | None) -> dict[str, object]:
         """Return the value of ``keyops_result``."""

@@ -32,14 +32,17 @@ class Host:
     failure: Failure | None = None
 
 
-def read(variables: Mapping[str, Any], names: Sequence[str], after_batches: bool) -> list[Host]:
-    """Return the named hosts. With ``after_batches``, a host whose failure is deferred counts as failed."""
+def read(variables: Mapping[str, Any], names: Sequence[str], after_batches: str | None) -> list[Host]:
+    """Return the named hosts. After batches of either kind, a host whose failure is deferred counts as failed."""
     active = set(variables["ansible_play_hosts"])
     noted = failure_notes.read(variables, [name for name in names if name not in active])
     hosts = []
     for name in names:
         own: Any = read_host_variables(name, variables)
-        if after_batches:
+        if after_batches == "scheduled":
+            failure = read_deferred_failure(own)
+            hosts.append(Host(name, own, name not in active or failure is not None, failure))
+        elif after_batches:
             has_failed = name not in active or _has_deferred_failure(own)
             hosts.append(Host(name, own, has_failed, read_deferred_failure(own)))
         else:

@@ -37,12 +37,19 @@ _Name = tuple[str, str]
 Keys = Mapping[_Name, list[KeyOutcome]]
 
 
-def format_summary(hosts: Sequence[Host], steps: Sequence[str], check_mode: bool) -> list[str]:
-    """Return the lines of the summary. An unchanged key has none."""
+def format_summary(
+    hosts: Sequence[Host], steps: Sequence[str], check_mode: bool, postponed: Sequence[str] = ()
+) -> list[str]:
+    """Return the lines of the summary. An unchanged key has none.
+
+    ``postponed`` names the other hosts, for which a scheduled job had no time.
+    """
     keys = read_keys(hosts, steps, explain=True)
     reached, unreachable = _separate_unreachable(keys)
     lines = [_format_totals(hosts, keys, steps, check_mode), *format_keys(reached, check_mode, explain=True)]
     lines += archive_totals.format_lines(hosts, steps)
+    if postponed:
+        lines.append(describe_postponed(postponed))
     if unreachable:
         lines.append(unreachable_hosts.format_line(unreachable))
     next_step = _find_next_step(hosts, keys, check_mode)
@@ -123,6 +130,14 @@ def _identify_cause(name: _Name, undone: Sequence[KeyOutcome]) -> causes.Cause:
     kind = classes[0] if classes else undone[0].text.partition(" (")[0]
     texts = [outcome.text for outcome in undone] + [failure.message for failure in failures]
     return causes.identify(kind, " ".join(texts), *name)
+
+
+def describe_postponed(hosts: Sequence[str]) -> str:
+    """Return the line for the hosts for which a scheduled job had no time."""
+    return escape_controls(
+        f"{len(hosts)} host(s) NOT STARTED before the job's time limit: {join_first(hosts, _MAX_NAMED_ALIKE)}. "
+        "The next run continues with them. To reach all hosts in one run, raise the job's timeout or forks."
+    )
 
 
 def describe_no_change(check_mode: bool) -> str:

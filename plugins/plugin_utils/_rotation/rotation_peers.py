@@ -30,6 +30,7 @@ class Peers:
     Attributes:
         names: Their names, in the order of the play.
         has_later_batches: Whether the play has ``serial``, and some hosts have yet to start.
+        are_sharers_in_batch: Returns whether this batch has all hosts with decryption keys that are not archived.
         list_keys: Yields the references of a host's declared keys.
         have_all_answered: Returns whether every host that can has such a result. That is not so in an early batch.
         uses_other_vault: Returns whether a host is known to use a different vault.
@@ -41,6 +42,7 @@ class Peers:
 
     names: Sequence[str] = ()
     has_later_batches: bool = False
+    are_sharers_in_batch: Callable[[], bool] = lambda: False
     list_keys: Callable[[str], Iterable[str]] = lambda _host: ()
     have_all_answered: Callable[[], bool] = lambda: True
     uses_other_vault: Callable[[str], bool] = lambda _host: False

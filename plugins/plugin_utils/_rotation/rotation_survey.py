@@ -315,7 +315,7 @@ def _compare_with_peers(state: RotationState, peers: Peers) -> None:
     key_ids = _list_unarchived_decryption_keys(state)
     if key_ids:
         state.sharers = rotation_peers.find_sharers(key_ids, peers)
-    if key_ids and peers.has_later_batches:
+    if key_ids and peers.has_later_batches and not peers.are_sharers_in_batch():
         _refuse_uncompared(state, key_ids)
 
 

@@ -60,7 +60,9 @@ argument_specs:
             type: int
             default: 0
           timeout:
-            description: Seconds after which the run is terminated and counts as failed.
+            description: >-
+              Seconds after which the run is terminated and counts as failed. A host whose step stays silent for a tenth of this time
+              is unreachable, unless C(keyops_step_timeout) sets other seconds.
             type: int
             default: 3600
           directory:

@@ -56,7 +56,7 @@ def find_escalating(tasks: list[dict], directory: Path, local: bool) -> Iterator
 def locate_included(options: Any, directory: Path) -> list[Path]:
     """A name with a template stands for every file that it can become."""
     if isinstance(options, str):
-        choice = re.search(r"{{ '(\w+)' if [\w ]+ else '(\w+)' }}", options)
+        choice = re.search(r"{{ '(\w+)' if [\w |()]+ else '(\w+)' }}", options)
         if choice:
             return [directory / options.replace(choice[0], name) for name in choice.groups()]
         if options.startswith("{{ role_path }}"):

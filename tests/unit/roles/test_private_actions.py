@@ -19,7 +19,6 @@ def run(action: str, **options: object) -> dict:
 @pytest.mark.parametrize(
     ("action", "options", "message"),
     [
-        ("_require_reachable", {"cause": "No route to host\r\n"}, "the host is unreachable: No route"),
         ("_check_sudo", {"module_stderr": "sudo: sorry, you must have a tty to run sudo\n"}, "!requiretty"),
         ("_fail", {"failures": [{"msg": " it broke\n", "error_class": "HostError"}]}, "it broke"),
     ],

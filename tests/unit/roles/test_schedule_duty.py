@@ -11,6 +11,7 @@ import json
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import ANY
 
 import pytest
 from rotation.job_place import ScheduledJob
@@ -34,4 +35,4 @@ def test_check_vault_gets_the_duty(tmp_path: Path, playbook: str, variables: dic
     options = {**json.loads(job.read("job.json")), "playbook": playbook, "variables": variables}
     command = [sys.executable, "-IB", RUNNER, "--check", getpass.getuser(), tmp_path]
     subprocess.run(command, input=json.dumps(options), text=True, check=True)
-    assert json.loads(job.read("passed")) == {"keyops_duty": duty}
+    assert json.loads(job.read("passed")) == {"keyops_duty": duty, "__keyops_scheduled": ANY}

@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 import json
+import time
 from pathlib import Path
 
 import pytest
@@ -111,3 +112,39 @@ def test_lost_keys_count_as_failed_without_a_rotation(job: ScheduledJob) -> None
     assert 'keyops_job_keys_failed{name="job"} 3\n' in job.read("metrics/keyops_job.prom")
     run(job, 0, keys=counts)
     assert 'keyops_job_keys_failed{name="job"} 0\n' in job.read("metrics/keyops_job.prom")
+
+
+def test_a_frequent_cause_hides_no_other_from_the_hook(job: ScheduledJob) -> None:
+    causes = {f"a{number}": "unreachable" for number in range(150)}
+    causes |= {f"b{number}": "ServiceError" for number in range(150)}
+    causes |= {"hung": "silent", "web": "KeyLost"}
+    run(job, 4, failed_hosts=list(causes), causes=causes)
+
+    *hosts, rest = job.read("hosts").splitlines()
+    assert [causes[host] for host in hosts] == ["KeyLost", *["ServiceError"] * 49, "silent", *["unreachable"] * 49]
+    assert rest == "and 202 more"
+
+
+def test_a_run_without_time_for_all_hosts_fails(job: ScheduledJob) -> None:
+    run(job, 0, rotation={"late": {"/a": key("unchanged", SOON)}})
+    statistics = {"visited_hosts": ["web"], "unvisited_hosts": ["late"], "is_out_of_time": True}
+    (job.folder / "numbers").write_text(json.dumps(statistics))
+
+    status, message = job.run()
+
+    assert status == 124 and "no time for 1 host(s)" in message
+    assert "left to the next run: late\n" in job.read("log/job/job.log")
+    assert 'host="late"' in job.read("metrics/keyops_job.prom")
+
+
+def test_the_history_has_the_order_for_the_next_run(job: ScheduledJob) -> None:
+    (job.folder / "state/job/history.json").write_text("damaged")
+    days = {"a": 20, "b": 60, "c": 5}
+    rotation = {host: {"/a": key("unchanged", int(time.time()) + days[host] * 86400)} for host in days}
+    run(job, 0, visited_hosts=["a", "gone", "b", "c"], rotation=rotation)
+    run(job, 2, visited_hosts=["a"], unvisited_hosts=["new", "c", "b"], awaited_hosts=["b"])
+
+    history = json.loads(job.read("state/job/history.json"))
+    assert history == {"urgent": ["c", "a"], "visited": ["b", "c", "a"], "silent": ["b"]}
+    assert job.read("hosts") == "b"
+    assert 'keyops_job_hosts_unreachable{name="job"} 1\n' in job.read("metrics/keyops_job.prom")

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from faults.outside import key_id
 from plays.counted_fleet import Cost, CountedFleet
-from simulation.player.runs import Run
+from simulation.player.runs import Run, describe_scheduled_run
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._ca.ca_records import Records
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
@@ -71,6 +71,10 @@ def rotate(fleet, hosts, **options):
 
 def rotate_in_batches(fleet, hosts):
     return Run("rotate", {**rotate(fleet, hosts).variables, "keyops_serial": 1})
+
+
+def rotate_in_a_scheduled_job(fleet, hosts):
+    return Run("rotate", {**rotate(fleet, hosts).variables, **describe_scheduled_run(fleet.directory / "history")})
 
 
 def rotate_unarchived(fleet, hosts):
@@ -133,6 +137,7 @@ ON_HOSTS = [
     provision_with_ca_host,
     rotate,
     rotate_in_batches,
+    rotate_in_a_scheduled_job,
     rotate_with_ca_host,
     rotate_by_path,
     rotate_by_id,

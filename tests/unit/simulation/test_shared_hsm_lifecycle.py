@@ -17,7 +17,7 @@ from simulation import pki
 from simulation.faults import Fault
 from simulation.hosts import SERVED_TOKEN_KEYS, TOKEN_CA_KEY, TOKEN_DECRYPTION_KEY, TOKEN_TLS_KEY
 from simulation.player import playbooks
-from simulation.player.runs import Run
+from simulation.player.runs import Run, describe_scheduled_run
 from simulation.tokens import Token
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._stores.location import KeyLocation
@@ -386,6 +386,13 @@ def test_key_that_becomes_shared_gives_its_csr_to_the_new_host(simulation):
     cluster.provision()
     assert len({(host.keys_dir / f"{cluster.name}.csr").read_bytes() for host in cluster.hosts}) == 1
     assert cluster.read_served(cluster.hosts[1]) == key_id
+
+
+@pytest.mark.system
+def test_a_scheduled_job_switches_the_sharers_in_their_batch(simulation, tmp_path):
+    cluster, key_id = start(simulation, days=61)
+    assert cluster.play("rotate", **describe_scheduled_run(tmp_path / "history.json")).succeeded
+    cluster.assert_replaced(key_id)
 
 
 @pytest.mark.full

@@ -30,9 +30,10 @@ from typing import NoReturn, TextIO
 
 from job_check import check_job
 from job_files import Job, Problem, locked, open_log, overwrite_in_place, read_json, write_atomically, write_log_line
-from job_keys import format_counts, log_keys, update_expiry_times
+from job_history import discard_damaged_history, update_history
+from job_keys import format_counts, log_hosts, log_keys, update_expiry_times
 from job_metric import format_expiry_metrics, format_metrics
-from job_run import CALLBACK, call_failure_hook, run_playbook
+from job_run import CALLBACK, TIMED_OUT, call_failure_hook, run_playbook
 from job_secret_id import check_remaining_lifetime, renew_secret_id
 
 EVENT_LOG_TRUNCATED = 65  # the event log no longer contains the head that the last run saw
@@ -49,6 +50,10 @@ def validate_run(job: Job, status: int, statistics: dict, previous_head: dict | 
         statistics: What the callback plugin recorded about the run.
         previous_head: The number and digest of the event log's last event, as an earlier run saw it.
     """
+    if statistics.get("is_out_of_time"):
+        count = len(statistics.get("unvisited_hosts", ()))
+        text = f"{job.options['timeout']} seconds left no time for {count} host(s); raise the job's timeout or forks"
+        raise Problem(TIMED_OUT, "timeout", text)
     if status:
         raise Problem(status, "failed", f"ansible-playbook exited with status {status}")
     if not statistics:
@@ -133,6 +138,7 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
     try:
         state = job.read_state()
         previous_head = state.get("head")
+        discard_damaged_history(job, log)
         try:
             status = run_playbook(job, previous_head, lock, log)
         finally:
@@ -159,6 +165,7 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
     signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the remaining steps are brief
     run_metrics["last_exit_status"] = problem.status if problem else 0
     expiry_times = update_expiry_times(job, statistics, is_complete, log)
+    update_history(job, statistics, expiry_times, log)
     try:
         metrics = format_metrics(job, state, run_metrics, statistics) + format_expiry_metrics(job, expiry_times)
         overwrite_in_place(job.metric_file, metrics)
@@ -169,6 +176,7 @@ def run_locked(job: Job, lock: int, log: TextIO) -> None:
             problem = metric_problem
 
     log_keys(statistics, log)
+    log_hosts(statistics, log)
     counts = format_counts(statistics)
     write_log_line(log, f"{job.name} finished after {duration} s, {counts}; {problem or 'success'}")
     if problem:

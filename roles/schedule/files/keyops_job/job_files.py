@@ -112,6 +112,7 @@ class Job:
         self.state_file = self.directory / "state.json"
         self.statistics_file = self.directory / "statistics.json"
         self.expiry_file = self.directory / "expiry.json"
+        self.history_file = self.directory / "history.json"
         self.variables_file = self.directory / "variables.json"
         self.skipped_runs_file = self.directory / "skipped"
         self.secret_id_file = self.directory / "secret_id.json"
@@ -201,8 +202,10 @@ def is_mapping_of(value: object, is_valid: Callable[[object], bool]) -> bool:
 
 def has_valid_names(statistics: dict) -> bool:
     """Return whether the statistics of single hosts and keys are well-formed. An older callback plugin writes none."""
+    host_lists = ("failed_hosts", "awaited_hosts", "visited_hosts", "unvisited_hosts")
     return (
-        is_name_list(statistics.get("failed_hosts", []))
+        all(is_name_list(statistics.get(name, [])) for name in host_lists)
+        and is_mapping_of(statistics.get("causes", {}), lambda cause: isinstance(cause, str))
         and is_mapping_of(statistics.get("failed_keys", {}), is_name_list)
         and is_mapping_of(statistics.get("rotation", {}), lambda keys: is_mapping_of(keys, is_rotated_key))
         and is_mapping_of(statistics.get("people", {}), lambda counts: is_mapping_of(counts, is_count))

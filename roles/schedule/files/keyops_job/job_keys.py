@@ -20,7 +20,11 @@ from job_files import Job, Problem, is_mapping_of, is_timestamp, read_json, writ
 
 #: By host and key reference, the time at which the key's certificate expires.
 ExpiryTimes = dict[str, dict[str, int]]
+#: The lines of a list of failures, each with its cause.
+CausesByLine = dict[str, str]
 
+#: The causes for a host that the run was waiting for at its end, that has missed a deadline, or that is down.
+UNANSWERED_CAUSES = ("awaited", "silent", "unreachable")
 #: The outcomes that are always counted. ``due`` occurs only in check mode.
 OUTCOMES = ("rotated", "renewed", "waiting", "failed", "unchanged")
 #: The limits of a list for the failure hook. Linux starts no program with a variable of more than 128 KiB.
@@ -78,30 +82,51 @@ def format_counts(statistics: dict) -> str:
     return "; ".join(parts) or "keys: none"
 
 
-def list_failed_hosts(statistics: dict) -> list[str]:
-    """Return the names of the hosts that have failed, were unreachable or have a key that has failed."""
-    hosts = {*statistics.get("failed_hosts", ()), *statistics.get("failed_keys", ())}
-    return [escape_name(host) for host in sorted(hosts)]
+def read_causes(statistics: dict) -> dict[str, str]:
+    """Return the cause for each host that has failed, has a failed key, or had not answered when the run ended."""
+    known = statistics.get("causes", {})
+    failed = {*statistics.get("failed_hosts", ()), *statistics.get("failed_keys", ())}
+    causes = {host: known.get(host, "other") for host in sorted(failed)}
+    for host in statistics.get("awaited_hosts", ()):
+        causes.setdefault(host, "awaited")
+    return causes
 
 
-def list_failed_keys(statistics: dict) -> list[str]:
+def list_failed_hosts(statistics: dict) -> CausesByLine:
+    """Return the names of those hosts."""
+    return {escape_name(host): cause for host, cause in read_causes(statistics).items()}
+
+
+def list_failed_keys(statistics: dict) -> CausesByLine:
     """Return ``HOST KEY`` for each key that has failed."""
-    lines = []
+    causes = read_causes(statistics)
+    lines = {}
     for host, keys in sorted(statistics.get("failed_keys", {}).items()):
-        lines += [escape_name(f"{host} {key}") for key in keys]
+        lines.update({escape_name(f"{host} {key}"): causes[host] for key in keys})
     return lines
 
 
-def format_for_hook(lines: list[str]) -> str:
-    """Join lines to the value of an environment variable. A last line counts those that do not fit."""
-    shown = [line[:MAX_HOOK_LINE_LENGTH] for line in lines[:MAX_HOOK_LINES]]
-    if len(lines) > MAX_HOOK_LINES:
-        shown.append(f"and {len(lines) - MAX_HOOK_LINES} more")
+def format_for_hook(causes: CausesByLine) -> str:
+    """Join lines to the value of an environment variable, by cause, and with the unreachable hosts last.
+
+    If not all fit, the causes take turns, so that a frequent one hides no other. A last line counts the rest.
+    """
+    counts: Counter[str] = Counter()
+    turns = {}
+    for line, cause in causes.items():
+        turns[line] = counts[cause]
+        counts[cause] += 1
+
+    selected = sorted(causes, key=turns.__getitem__)[:MAX_HOOK_LINES]
+    selected.sort(key=lambda line: (causes[line] in UNANSWERED_CAUSES, causes[line]))
+    shown = [line[:MAX_HOOK_LINE_LENGTH] for line in selected]
+    if len(causes) > MAX_HOOK_LINES:
+        shown.append(f"and {len(causes) - MAX_HOOK_LINES} more")
     return "\n".join(shown)
 
 
 def log_keys(statistics: dict, log: TextIO) -> None:
-    """Log each key that the run has rotated or left waiting, and the keys and hosts that have failed."""
+    """Log each key that the run has rotated or left waiting, and the keys that have failed."""
     masked_count = 0
     for host, key, row in iterate_rotation(statistics):
         masked_count += row["is_masked"]
@@ -120,9 +145,18 @@ def log_keys(statistics: dict, log: TextIO) -> None:
         )
     for name in list_failed_keys(statistics):
         write_log_line(log, f"{name}: FAILED")
-    failed_hosts = list_failed_hosts(statistics)
-    if failed_hosts:
-        write_log_line(log, f"failed hosts: {', '.join(failed_hosts)}")
+
+
+def log_hosts(statistics: dict, log: TextIO) -> None:
+    """Log the hosts that have failed, and those that the run has not finished."""
+    lists = {
+        "failed hosts": [host for host, cause in read_causes(statistics).items() if cause != "awaited"],
+        "hosts that had not answered when the run ended": statistics.get("awaited_hosts"),
+        "hosts that are left to the next run": statistics.get("unvisited_hosts"),
+    }
+    for title, hosts in lists.items():
+        if hosts:
+            write_log_line(log, escape_name(f"{title}: {', '.join(hosts)}"))
 
 
 def update_expiry_times(job: Job, statistics: dict, is_complete: bool, log: TextIO) -> ExpiryTimes:

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from job_files import Job
-from job_keys import ExpiryTimes, count_keys, count_people, escape_name
+from job_keys import ExpiryTimes, count_keys, count_people, escape_name, read_causes
 
 #: The name, type and help text of each metric.
 METRICS = (
@@ -31,7 +31,7 @@ METRICS = (
     ("people_changed", "gauge", "People whose keys, files or certificates the last run changed."),
     ("people_failed", "gauge", "People for whom the last run failed."),
     ("hosts_failed", "gauge", "Hosts on which a task of the last run failed."),
-    ("hosts_unreachable", "gauge", "Hosts that the last run did not reach."),
+    ("hosts_unreachable", "gauge", "Hosts that did not answer in the last run."),
     ("log_valid", "gauge", "Whether the event log verified, 1 or 0."),
     ("log_problems", "gauge", "Problems of the event log."),
     ("log_head_number", "gauge", "Number of the last event of the log when it last verified."),
@@ -100,6 +100,10 @@ def collect_values(job: Job, state: dict, run_metrics: dict, statistics: dict) -
     for group, counts in groups.items():
         for name, count in counts.items():
             values[f"{group}_{name}"] = int(count)
+
+    awaited = [host for host, cause in read_causes(statistics).items() if cause == "awaited"]
+    if awaited:
+        values["hosts_unreachable"] = values.get("hosts_unreachable", 0) + len(awaited)
 
     verification = statistics.get("log")
     if verification:

@@ -56,6 +56,11 @@ def run_playbook(job: Job, previous_head: dict | None, lock: int, log: TextIO) -
     """
     secrets = apply_renewed_secret_id(job, read_secrets(job))
     variables = {**job.options["variables"]}
+    variables["__keyops_scheduled"] = {
+        "time_limit": job.options["timeout"],
+        "start": time.monotonic(),
+        "history_file": str(job.history_file.absolute()),
+    }
     if previous_head:
         configured_heads = variables.get("keyops_expected_heads", [])
         variables["keyops_expected_heads"] = [*configured_heads, previous_head]

@@ -66,6 +66,18 @@ def _read(path: Path) -> object:
     return load_yaml(path)
 
 
+def _divide(hosts: list[str], serial: object) -> list[list[str]]:
+    """Return the batches for a number of hosts, or for a list of numbers whose last one repeats."""
+    sizes = serial if isinstance(serial, list) else [serial]
+    batches: list[list[str]] = []
+    while hosts:
+        position = min(len(batches), len(sizes) - 1)
+        size = int(sizes[position]) or len(hosts)
+        batches.append(hosts[:size])
+        hosts = hosts[size:]
+    return batches
+
+
 @dataclass(frozen=True)
 class _Scope:
     """What a task inherits from the play, roles, includes and blocks around it.
@@ -148,6 +160,7 @@ class _Player:
             "groups": {"all": list(self.site.hosts), "ungrouped": list(self.site.hosts)},
             "inventory_hostname": host,
             "ansible_facts": {},
+            "ansible_forks": 1,
             "ansible_search_path": [],
             **self.site.shared,
         }
@@ -189,9 +202,8 @@ class _Player:
         self._public_defaults = {}
         self._public_variables = {}
         scope = _Scope(directory, variables={**variables, "ansible_play_name": entry["name"]})
-        size = int(known.evaluate(entry.get("serial", 0))) or len(hosts) or 1
-        for start in range(0, len(hosts), size):
-            self._batch = hosts[start : start + size]
+        for batch in _divide(hosts, known.evaluate(entry.get("serial", 0))):
+            self._batch = batch
             active = [host for host in self._batch if host not in self._failures]
             try:
                 if active and not self._run_tasks(entry["tasks"], active, scope):
@@ -229,7 +241,7 @@ class _Player:
             elif action in _INCLUDES:
                 hosts = self._include(task, action, hosts, scope.enter(task))
             elif action == "ansible.builtin.meta":  # the others change nothing here: no handlers, and no stray errors
-                if task[action] == "end_play":
+                if task[action] == "end_play" and self._read_variables(hosts[0], scope).are_true(task.get("when", [])):
                     raise _PlayEnded
             elif "never" not in task.get("tags", ()):
                 hosts = self._run_task(task, action, hosts, scope.enter(task))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -48,6 +49,12 @@ class Run:
         if self.check_mode:
             words.append("--check")
         return " ".join(words)
+
+
+def describe_scheduled_run(history_file: Path, time_limit: float = 86400) -> dict:
+    """Return the variable with which the runner of a scheduled job starts a playbook."""
+    run = {"time_limit": time_limit, "start": time.monotonic(), "history_file": str(history_file)}
+    return {"__keyops_scheduled": run}
 
 
 @dataclass

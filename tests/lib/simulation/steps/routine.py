@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
 from simulation.choices import Choices
-from simulation.player.runs import Run
+from simulation.player.runs import Run, describe_scheduled_run
 from simulation.runner import Manner, Simulation
 from simulation.steps import backups
 from simulation.steps.registry import step
@@ -58,7 +58,10 @@ def scheduled_rotate(simulation: Simulation, choices: Choices) -> None:
     days = choices.one("days", [1, 25, 65, 70, 85])
     manner = Manner.choose(choices)
     simulation.world.clock.advance(days=days)
-    simulation.run(Run("rotate"), manner)
+    variables = {}
+    if choices.flag("batches", 0.5):
+        variables = describe_scheduled_run(simulation.world.directory / "history.json")
+    simulation.run(Run("rotate", variables), manner)
 
 
 @step("routine", weight=6)

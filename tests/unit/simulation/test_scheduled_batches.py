@@ -1,0 +1,107 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""The playbook rotate in a scheduled job. Here, each batch has three hosts in addition to the CA's."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+from faults.outside import key_id
+from plays.counted_fleet import CountedFleet
+from simulation.player import playbooks
+from simulation.player.runs import Run, Site, describe_scheduled_run
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._batches import planning
+
+UNARCHIVED = {"archive": False, "require_receipt": False}
+
+
+@pytest.fixture
+def fleet(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "fleet/controller"))
+    return CountedFleet(tmp_path / "fleet", 7)
+
+
+def provision(fleet):
+    outcome = fleet.measure(Run("provision")).outcome
+    assert outcome.succeeded, outcome.message
+
+
+def rotate(fleet, due=(), unreachable=(), time_limit=86400, **variables):
+    """Run the job after making some items due, and return its outcome and those of them that have a new key."""
+    before = [key_id(Path(item["key"])) for item in due]
+    for item in due:
+        item["algorithm"] = "ec-p384"
+    variables.update(describe_scheduled_run(fleet.directory / "history.json", time_limit))
+    site = Site(fleet.directory / "inventory.json", fleet.shared, fleet.hosts, frozenset(unreachable))
+    outcome = playbooks.play(site, Run("rotate", variables))
+    return outcome, [item for item, old in zip(due, before, strict=True) if key_id(Path(item["key"])) != old]
+
+
+def test_a_batch_of_unreachable_hosts_stops_no_later_one(fleet):
+    items = [fleet.add_key(host, "www", "authentication", "ca") for host in fleet.names[3:]]
+    provision(fleet)
+
+    outcome, rotated = rotate(fleet, items, unreachable=fleet.names[3:6])
+
+    assert rotated == items[3:]
+    assert [failure["host"] for failure in outcome.failures if failure["unreachable"]] == fleet.names[3:6]
+    counts = outcome.artifacts["keyops_result"]["counts"]
+    assert (counts["hosts"], counts["failed_hosts"], counts["changed"]) == (8, 3, 1)
+
+
+def test_a_short_night_finishes_its_first_batch_and_names_the_other_hosts(fleet):
+    items = [fleet.add_key(host, "www", "authentication", "ca") for host in ("host0", "host4")]
+    provision(fleet)
+
+    outcome, rotated = rotate(fleet, items, time_limit=0.001)
+
+    assert rotated == items[:1]
+    assert "4 host(s) NOT STARTED" in outcome.screen and "host3, host4, host5, host6" in outcome.screen
+    assert outcome.artifacts["keyops_result"]["outcome"] == "failed"
+
+
+def test_unarchived_decryption_keys_are_compared_although_batches_follow(fleet):
+    own, shared = (fleet.add_key(host, "mail", "key_agreement", **UNARCHIVED) for host in ("host0", "host1"))
+    provision(fleet)
+    copy = fleet.add_key("host4", "mail", "key_agreement", request=shared["request"], **UNARCHIVED)
+    Path(copy["key"]).parent.mkdir(mode=0o700, exist_ok=True)
+    for name in ("key", "certificate"):
+        shutil.copy(shared[name], copy[name])
+
+    outcome, rotated = rotate(fleet, [own, shared])
+
+    assert rotated == [own]
+    assert "host4" in outcome.message and "later batch" not in outcome.message
+
+
+@pytest.mark.parametrize(
+    ("usage", "options", "is_tied"),
+    [
+        ("authentication", {"key": "pkcs11:token=hsm;object=www", "shared_hsm": "cluster"}, True),
+        ("key_agreement", {"request": {"subject": "CN=mail"}}, True),
+        ("key_agreement", {}, False),
+        ("key_agreement", {**UNARCHIVED, "split_shared": True}, False),
+        ("authentication", {"request": {"subject": "CN=www"}}, False),
+    ],
+)
+def test_only_hosts_that_may_share_a_key_are_tied(fleet, monkeypatch, usage, options, is_tied):
+    ties = {}
+
+    def plan(given, _history, _forks):
+        ties.update(given)
+        return [["host1"]]
+
+    monkeypatch.setattr(planning, "plan", plan)
+    for host in ("host0", "host4"):
+        fleet.add_key(host, "key", usage, **options)
+    rotate(fleet)
+    assert bool(ties["host0"] & ties["host4"]) == is_tied
+
+
+def test_keyops_serial_keeps_its_own_batches(fleet):
+    provision(fleet)
+    outcome, _rotated = rotate(fleet, time_limit=0.001, keyops_serial=1)
+    assert outcome.artifacts["keyops_result"]["outcome"] == "done"
