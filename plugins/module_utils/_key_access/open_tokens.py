@@ -85,6 +85,28 @@ class OpenToken:
         """What the token can do. Asking changes nothing on it."""
         return capabilities.read(self.library, self.token)
 
+    @cached_property
+    def ownership_problem(self) -> str | None:
+        """Why this user must not add keys or certificates to the token, with the remedy; or None."""
+        is_rehearsal = all(str(key.uri.label).startswith(objects.REHEARSAL) for key in self.requested_keys)
+        if self.facts.model != "SoftHSM v2" or is_rehearsal:  # a rehearsal removes all that it adds
+            return None
+        from .._tokens import softhsm_owners
+
+        owner = softhsm_owners.find_excluded_owner(self.library, self.facts.serial)
+        if owner is None:
+            return None
+        remedy = offer(f"Run as that user, with ansible_become: true and ansible_become_user: {owner!r}", "correct")
+        return (
+            f"the SoftHSM2 token {self.facts.label!r} belongs to the user {owner}, who could not read a key or "
+            f"certificate that another user writes to it. {remedy}"
+        )
+
+    def require_owner_access(self) -> None:
+        """Raise TokenError if a new key or certificate would be hidden from the user who owns the token."""
+        if self.ownership_problem:
+            raise TokenError(self.ownership_problem)
+
     def read_objects(self, in_full: bool = False) -> None:
         """Read the token's objects in one pass; raise TokenError if the token fails.
 

@@ -32,7 +32,7 @@ from .._tokens.key_pairs import Pair
 from .._tokens.library import TokenFacts, token_errors
 from .._tokens.objects import TokenObject
 
-LABEL_PREFIX = "keyops-test-"
+LABEL_PREFIX = objects.REHEARSAL
 
 
 @dataclass(frozen=True)

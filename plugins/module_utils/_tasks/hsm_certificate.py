@@ -132,6 +132,8 @@ def _store_certificate(pair: _KeyAndCertificate, check_mode: bool) -> bool:
     if pair.token is None or pair.key is None:
         return True
     update = certificates.plan_replacement(pair.token, pair.key, pair.content)
+    if update.new:
+        pair.token.require_owner_access()
     if not check_mode:
         certificates.apply(pair.token, update)
     return update.has_changes

@@ -40,6 +40,8 @@ except ImportError:
 UNFINISHED = "keyops-unfinished"
 #: The label of objects that are being destroyed (leftovers.py).
 REMOVED = "keyops-removed"
+#: The start of the labels of a rehearsal's keys.
+REHEARSAL = "keyops-test-"
 #: The size of the random tag that may follow either label (_key_access/leftover_notes.py).
 TAG_BYTES = 6
 _TAGGED_LABEL = re.compile(f"({UNFINISHED}|{REMOVED})-([0-9a-f]{{{2 * TAG_BYTES}}})")

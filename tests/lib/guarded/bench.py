@@ -89,7 +89,7 @@ class Bench:
         request = {"path": str(self.csr), "subject": "CN=mail", "extended_key_usage": ["emailProtection"]}
         return self.declare(request=request, certificate=str(self.certificate), **options)
 
-    def run(self, action: str, options: dict, variables: dict | None = None) -> dict:
+    def run(self, action: str, options: dict, variables: dict | None = None, check_mode: bool = False) -> dict:
         """Run one task for the host, and return its result. ``variables`` are those of the host."""
         spec = modules.load_action(action).argument_spec
         defaults = {"vault": {"path": str(self.vault_path)}, "state_dir": str(self.host.folder / "state")}
@@ -102,7 +102,7 @@ class Bench:
             site.token_environments["mail1"] = self.device.environment
             site.token_libraries = frozenset([self.device.library])
         task_variables = Variables({**own, "hostvars": _HostVariables(site.hosts)})
-        call = modules.Call(site, f"keyops.lifecycle.{action}", options, task_variables, {}, False, None)
+        call = modules.Call(site, f"keyops.lifecycle.{action}", options, task_variables, {}, check_mode, None)
         return modules.run(call)
 
     def use_token(self) -> dict:

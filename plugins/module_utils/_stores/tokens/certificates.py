@@ -252,6 +252,7 @@ def _parse(der: bytes) -> _Facts | None:
 
 def write(token: OpenToken, der: bytes, label: str, object_id: str) -> None:
     """Create a certificate object; raise TokenError if the token refuses."""
+    token.require_owner_access()
     template = importing.build_certificate_template(der, label, bytes.fromhex(object_id))
     omitted = deviations.find(token.token).omitted_certificate_attributes
     try:

@@ -74,6 +74,7 @@ class DestinationTokens:
             if source.facts is None:
                 return self._plan_missing_key(source, history)
 
+            token.require_owner_access()
             post_quantum.refuse_on_token(source.facts.algorithm, "keys")
             importing.check_algorithm(source.facts.algorithm)
             self._require_unused_label_and_id(spec, source, token)

@@ -78,6 +78,7 @@ def complete(token: OpenToken, source: SourceKey, label: str, object_id: str, ch
 
     for new in wanted:
         try:
+            token.require_owner_access()
             if not check_mode:
                 certificates.write(token, new.der, new.label, new.object_id)
         except (FormatError, TokenError) as error:

@@ -289,10 +289,14 @@ class TokenStorage(GeneratingStore):
 
         if decision.action in ("keep", "adjust"):
             self.warnings += vendor_backup.warn_if_unextractable(spec, decision.existing)
+        if decision.action == "adjust" and get_options(spec).certificate_on_token:
+            with key_in_errors(spec.key):
+                token.require_owner_access()
         if decision.action not in ("create", "replace"):
             return
         self.warnings += vendor_backup.warn_of_new_key(token, spec)
         with key_in_errors(spec.key):
+            token.require_owner_access()
             if memory_draft.is_needed(token, spec):
                 generation_checks.check_label_and_id(token, spec)
                 memory_draft.check(token, spec)

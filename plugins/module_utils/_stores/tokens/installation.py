@@ -127,6 +127,8 @@ class TokenTargets(InstallingStore):
         target = self._targets[key_id]
         matching = [key for key in _list_private_keys(target, key_id) if key.key_id == key_id]
         if not matching:
+            with key_in_errors(item["key"]):
+                target.token.require_owner_access()
             if target.uri.label is not None:
                 self._require_unused_label(target, key_id, target.uri.label)
             return False

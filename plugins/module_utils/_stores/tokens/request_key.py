@@ -40,6 +40,7 @@ class TargetToken:
         allows_import = all(item.get("through_memory") for item in context.items)
         self._imports = allows_import and not memory_keys.can_wrap(self._token)
         with key_in_errors(context.items[0]["key"]):
+            self._token.require_owner_access()  # before agents approve a request that this user cannot complete
             if self._imports:
                 for item in context.items:
                     memory_keys.check_can_import(self._token, item.get("algorithm"))

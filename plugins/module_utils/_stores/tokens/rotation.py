@@ -148,7 +148,7 @@ class TokenRotation(RotatingStore):
         """Check that the key in use can be relabelled, or else may be destroyed."""
         if not TOKEN.can_rename(rotation.location):
             raise OptionError(f"{rotation.location}: select the key by object= alone, since a successor has another ID")
-        obstacle = self._find_label_obstacle(rotation, current)
+        obstacle = self._find_label_obstacle(rotation, current) or self._get_token(rotation).ownership_problem
         if obstacle:
             raise OptionError(f"{rotation.location}: {obstacle}")
 
@@ -308,6 +308,7 @@ class TokenRotation(RotatingStore):
         if copy is not None:
             destruction.destroy_duplicate(pair, copy.private)
         elif renaming.find_obstacle(pair.private, token.capabilities) is None:
+            token.require_owner_access()  # another user may have begun this switch
             facts = token_facts.read_facts(pair.private)
             spec = renaming.RenameSpec(
                 pair, str(facts.bound_usage), facts.algorithm, new_label, token_key_match.prove_match
