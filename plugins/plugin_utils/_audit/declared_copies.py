@@ -10,12 +10,14 @@ One copy that does not qualify makes all copies of its key a finding, and so doe
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import combinations
 
 from ...module_utils._protocol import private_key_info as protocol
 from ...module_utils._stores.location import KeyLocation, can_be_shared
 from ...module_utils._usage import usages
 from .._ansible import hsm_keys
 from .._host_survey.survey import ObservedKey
+from .._ledger import certified_names
 from . import declared_usage
 from .fleet_facts import ObservedVault
 
@@ -61,6 +63,18 @@ def are_deliberate(
     if len({copy.host for copy in copies}) < len(copies):
         return False
     return all(_is_declared(copy) and _only_decrypts(copy, vault) for copy in copies)
+
+
+def have_different_names(copies: Sequence[ObservedKey]) -> bool:
+    """Return whether two copies that are in use have installed certificates without a common name."""
+    name_sets = set()
+    for copy in copies:
+        if copy.kept_as or copy.installed is None:
+            continue
+        for certificate in copy.certificates:
+            if certificate.is_stored_at(copy.installed.path):
+                name_sets.add(certified_names.read(certificate.der))
+    return any(certified_names.are_different(first, second) for first, second in combinations(name_sets, 2))
 
 
 def _is_declared(copy: ObservedKey) -> bool:

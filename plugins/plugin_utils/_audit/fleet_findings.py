@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from .._host_survey.host_rows import parse_timestamp
@@ -17,6 +18,10 @@ from .fleet_facts import AuditTime, Finding, ObservedVault
 
 #: The most locations that a finding about copies lists.
 _MAX_LISTED_LOCATIONS = 20
+_SEPARATE_CLONE = (
+    "If a host is a clone, run the playbook provision, which prints the command that gives it its own key. If the "
+    "hosts must share the key, give their certificates a common name, or accept this finding."
+)
 _KEEP_CERTIFICATE = "Keep the certificate. If its key is needed, recover it with the playbook request."
 _RENEW_DATA_RECOVERY_AGENT = (
     "Have a new certificate issued, and add it to the domain policy: Windows cannot encrypt files while the policy "
@@ -36,7 +41,10 @@ def find_copies(
     shared_tokens = declared_copies.find_shared_tokens(keys)
     for key_id, views in copies_by_key.items():
         copies = declared_copies.merge_views(views, shared_tokens)
-        if len(copies) == 1 or declared_copies.are_deliberate(copies, vault, signing_key_ids):
+        if len(copies) == 1:
+            continue
+        are_declared = declared_copies.are_deliberate(copies, vault, signing_key_ids)
+        if are_declared and not declared_copies.have_different_names(copies):
             continue
         locations = [f"{key.host}:{key.location}" for key in copies]
         detail = f"it is stored in {len(locations)} locations: {', '.join(locations[:_MAX_LISTED_LOCATIONS])}"
@@ -46,7 +54,12 @@ def find_copies(
         # All locations are part of the fingerprint, so accepting two copies does not accept a third.
         subject = "\n".join(sorted(locations))
         first = copies[0]
-        yield Finding(finding_kinds.KEY_IN_TWO_PLACES, first.host, first.location, key_id, detail, subject)
+        finding = Finding(finding_kinds.KEY_IN_TWO_PLACES, first.host, first.location, key_id, detail, subject)
+        if are_declared:
+            detail += ". Its hosts certify it for different names, so each can read the others' data"
+            subject += "\ndifferent names"  # accepting this does not accept the same copies once they sign
+            finding = replace(finding, detail=detail, subject=subject, severity="medium", remedy=_SEPARATE_CLONE)
+        yield finding
 
 
 def _collect_key_ids(hosts: Sequence[HostSurvey]) -> set[str]:

@@ -585,7 +585,8 @@ def _register_signing_keys(
 ) -> None:
     """Add those of the host's signing keys to the signing register that it lacks."""
     host = job.host
-    unregistered = signing_keys.keys() - signing_register.find_registered(host.vault, signing_keys)
+    # Reading the entries leaves them in the cache for the search for clones.
+    unregistered = signing_keys.keys() - signing_register.read_claimed_hosts(host.vault, signing_keys).keys()
     proofs = _gather_proofs(job, reply, sorted(unregistered))
     now = times.format_time(times.now())
     entries = []

@@ -32,7 +32,7 @@ from .._certificates.key_facts import (
     SuppliedCertificate,
     VaultFacts,
 )
-from .._ledger import archive_defects, holders, standing
+from .._ledger import archive_defects, holders, key_origins, standing
 from .._ledger.certificate_standing import RevocationCause
 from .._ledger.entries import fresh_successors, issuer_notes
 from .._ledger.holders import Sharers
@@ -192,6 +192,7 @@ def plan_all(
     records = _add_fresh_successors(records, keys, vault)
     records = _add_departed_successors(records, keys, vault)
     keys = [replace(key, sharers=_omit_declared(key, key.sharers, read_shared_keys)) for key in keys]
+    keys = [replace(key, sharers=_omit_unrelated(key, key.sharers, vault, host, criteria)) for key in keys]
     keys = _mark_revoked(keys, vault)  # first, because it refuses a malformed certificate
     keys = _add_noted_issuers(keys, vault)
     banned = {*records.ban_times, *criteria.compromised}
@@ -223,7 +224,8 @@ def plan_all(
     for index, key in enumerate(planned):
         if key.row["key_id"] in sharers:
             undeclared = _omit_declared(key.inspected, sharers[str(key.row["key_id"])], read_shared_keys)
-            planned[index] = _plan(key.inspected, records, undeclared, criteria)
+            related = _omit_unrelated(key.inspected, undeclared, vault, host, criteria)
+            planned[index] = _plan(key.inspected, records, related, criteria)
     return planned
 
 
@@ -268,6 +270,16 @@ def _omit_declared(key: InspectedKey, sharers: Sharers | None, read_shared_keys:
         using=tuple(host for host in sharers.using if host not in declared),
         replaced=tuple(host for host in sharers.replaced if host not in declared),
     )
+
+
+def _omit_unrelated(
+    key: InspectedKey, sharers: Sharers | None, vault: Vault | None, host: str, criteria: Criteria
+) -> Sharers | None:
+    """Return the sharers without those that have the key only because a machine was cloned."""
+    key_id = key.row["key_id"]
+    if sharers is None or vault is None or not key_id:
+        return sharers
+    return key_origins.omit_unrelated(vault, key_id, host, sharers, key_id.startswith(tuple(criteria.key_ids)))
 
 
 def _add_fresh_successors(records: KeyRecords, keys: Sequence[InspectedKey], vault: Vault | None) -> KeyRecords:

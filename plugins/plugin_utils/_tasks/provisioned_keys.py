@@ -8,7 +8,7 @@
    Check that keys can be archived.
 2. Run one pass for the keys (_provisioning/provisioning_pass.py), without the missing ones whose items have mistakes or
    whose certificates could not be obtained (first_pass.py). Then archive the matches of the patterns.
-3. Record what the status needs, and warn of certificates that are due.
+3. Record what the status needs, and warn of certificates that are due and of cloned keys.
 4. Check and enrol the keys of the disks, which the first call has inspected (_operations/disk_enrolment.py).
 """
 
@@ -43,7 +43,7 @@ from .._ledger.entries import managed_keys, owner_notes
 from .._operations import archiving, disk_enrolment
 from .._operations.isolation import HOST_WIDE
 from .._owners import declared_owners, former_owners
-from .._provisioning import ca_order, first_pass, pass_results, role_items, split_addresses
+from .._provisioning import ca_order, cloned_keys, first_pass, pass_results, role_items, split_addresses
 from .._provisioning.first_pass import Provisioned, Provisioning
 from .._provisioning.pass_observations import PassObservations
 from .._provisioning.pass_results import PassOutcome, ProvisionedValues
@@ -142,6 +142,7 @@ def _run_for_keys(
     warnings += _record_managed_keys(task)
     warnings += _record_observations(task, provisioned, certificates, owned)
     warnings += compare_addresses(task, [*task.params["generate"], *task.params["certify"]])
+    warnings += _warn_of_clones(task, outcome, certificates)
     warnings += _record_owners(task, owned, outcome)
     return outcome, add_warnings({**result, **values}, warnings)
 
@@ -296,6 +297,13 @@ def _record_observations(
     service_rows = {row["key"]: row for row in services.results} if services else {}
     observations = PassObservations(task.params, provisioned.outcome, certificates, service_rows)
     return observations.record(task.vault, task.host, task.playbook_dir, owned)
+
+
+def _warn_of_clones(task: _Task, outcome: PassOutcome, certificates: Mapping[str, str]) -> list[str]:
+    context = cloned_keys.Context(
+        task.vault, task.host, task.hosts, task.inventory, task.list_key_locations, task.read_shared_keys
+    )
+    return cloned_keys.warn(context, task.params["generate"], outcome, certificates)
 
 
 def compare_addresses(task: ControllerTask[object], items: Iterable[Mapping[str, object]]) -> list[str]:

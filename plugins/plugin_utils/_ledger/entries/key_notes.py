@@ -138,11 +138,8 @@ def add_certificates(vault: Vault, certificates: Iterable[KnownCertificate], are
     """
     certificates_by_path = {}
     for certificate in certificates:
-        name = (
-            _build_object_name(certificate.key_id, certificate.host)
-            + canonical.hash_bytes(certificate.der)[:_KEY_DIGITS]
-        )
-        certificates_by_path[paths.known_certificate(name)] = certificate
+        path = _build_certificate_path(certificate.key_id, certificate.host, canonical.hash_bytes(certificate.der))
+        certificates_by_path[path] = certificate
 
     new_paths = set(certificates_by_path)
     if not are_new:
@@ -154,6 +151,15 @@ def add_certificates(vault: Vault, certificates: Iterable[KnownCertificate], are
             _CERTIFICATE_FORMAT, host=certificate.host, certificate=canonical.encode_base64(certificate.der)
         )
     vault.create(objects)
+
+
+def _build_certificate_path(key_id: str, host: str, digest: str) -> str:
+    return paths.known_certificate(_build_object_name(key_id, host) + digest[:_KEY_DIGITS])
+
+
+def read_certificate(vault: Vault, key_id: str, host: str, digest: str) -> KnownCertificate | None:
+    """Return a host's stored certificate with this digest, if there is one, without listing the vault."""
+    return next(_read_certificate_notes(vault, [_build_certificate_path(key_id, host, digest)]), None)
 
 
 def read_certificates(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[KnownCertificate]:

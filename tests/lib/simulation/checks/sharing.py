@@ -99,7 +99,7 @@ def check_audited_copies(step: Transition) -> Iterator[str]:
     if not reports:
         return
     findings = json.loads(step.after.files[reports[0]])["findings"]
-    reported = {finding["key_id"] for finding in findings if finding["id"] == "KL009"}
+    reported = {finding["key_id"]: finding["severity"] for finding in findings if finding["id"] == "KL009"}
     for key in step.ledger.keys.values():
         copies = [copy for copy in step.after.copies if copy.key is key and copy.host in step.list_hosts()]
         if len(copies) < 2 or not all(_is_declared(copy) for copy in copies):
@@ -110,11 +110,25 @@ def check_audited_copies(step: Transition) -> Iterator[str]:
             yield "sharing: the audit accepts a key on a shared HSM"
         elif any(copy.shows_signing for copy in copies):
             if not step.world.variables.get("keyops_audit_accepted"):
-                require(key.key_id in reported, "sharing: audit", f"the copies of {key.name}, which signs, have passed")
+                is_reported = reported.get(key.key_id) == "high"
+                require(is_reported, "sharing: audit", f"the copies of {key.name}, which signs, have passed")
                 yield "sharing: the audit reports copies of a signing key"
         elif key.has_messages and not has_ever_signed and len({copy.host for copy in copies}) == len(copies):
+            if reported.get(key.key_id) == "medium" and _has_different_names(step, copies):
+                yield "sharing: the audit reports copies with different names"
+                continue
             require(key.key_id not in reported, "sharing: audit", f"the declared copies of {key.name} are a finding")
             yield "sharing: the audit accepts declared copies"
+
+
+def _has_different_names(step: Transition, copies: list[Copy]) -> bool:
+    names = []
+    for copy in copies:
+        for item in copy.host.list_present_items().values():
+            if item["key"] == copy.path and item.get("certificate") in step.after.files:
+                certificate = x509.load_pem_x509_certificate(step.after.files[item["certificate"]])
+                names.append(_read_addresses(certificate) or {certificate.subject.rfc4514_string()})
+    return any(first.isdisjoint(second) for first, second in combinations(names, 2))
 
 
 def _is_declared(copy: Copy) -> bool:

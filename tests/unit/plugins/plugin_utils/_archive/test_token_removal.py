@@ -240,6 +240,20 @@ def test_split_shared_gives_hosts_with_separate_tokens_their_own_keys(first):
         assert site.has(result["outcomes"][site.keys[0]["key"]]["key_id"]) and site.has(key_id)
 
 
+@pytest.mark.full
+def test_a_cloned_token_causes_a_warning_whose_remedy_works(first):
+    first.declare("www", usage="signature")
+    second, key_id = copy_token(first)
+    first.host.hosts = second.host.hosts = ["mail1", "mail2"]
+    assert "new label (object=)" in str(second.provision()["warnings"])
+
+    second.declare("www2", usage="signature")
+    second.keys[0]["state"] = "absent"
+    result = second.provision()
+    assert "is a clone" not in str(result.get("warnings"))
+    assert first.has(key_id) and not first.has(result["generated"]["results"][-1]["key_id"])
+
+
 @pytest.mark.system
 def test_copies_on_separate_tokens_are_both_removed_in_the_end(first):
     second, key_id = copy_token(first)
