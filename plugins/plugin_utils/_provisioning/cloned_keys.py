@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from ...module_utils._errors import CertificateRefused, FormatError, VaultError
@@ -22,6 +22,7 @@ from ...module_utils._stores.location import KeyLocation
 from ...module_utils._usage import usages
 from .._ansible import run_notes
 from .._ansible.hsm_keys import ReadSharedKeys
+from .._ansible.managed_host import ListLocations
 from .._certificates import issued
 from .._ledger import certified_names, key_origins
 from .._ledger.commands import format_command
@@ -39,7 +40,7 @@ class Context:
     host: str
     hosts: Sequence[str]
     inventory: Sequence[str]
-    list_key_locations: Callable[[str], Collection[str] | None]
+    list_key_locations: ListLocations
     read_shared_keys: ReadSharedKeys
 
 
@@ -128,11 +129,19 @@ def _compare(context: Context, use: _Use, original: str | None) -> str | None:
     if original == use.host:
         return None
     if context.vault is not None and original is not None and original in context.hosts:
-        declared = context.list_key_locations(original)
+        declared = _list_declared(context, original)
         names = key_origins.find_names_in_use(context.vault, original, use.key_id, use.location, declared)
         if names is not None:
             return _explain(context, use, original) if use.conflicts_with(names) else None
     return _compare_within_run(context, use)
+
+
+def _list_declared(context: Context, host: str) -> list[str] | None:
+    """Return the locations of a host's items, without patterns; None if they are unknown."""
+    declared = context.list_key_locations(host)
+    if declared is None:
+        return None
+    return [location for location in declared if isinstance(location, str)]
 
 
 def _compare_within_run(context: Context, use: _Use) -> str | None:

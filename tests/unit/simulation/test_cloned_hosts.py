@@ -7,10 +7,13 @@
 import json
 import re
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from simulation.player.runs import Run
 from simulation.steps.sharing import declare_address
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._provisioning import cloned_keys
 
 COMMAND = re.compile(r"keyops\.lifecycle\.rotate -e keyops_rotate_key_ids=(\w+) --limit (\w+)")
 
@@ -88,6 +91,33 @@ def test_the_original_of_a_decryption_key_is_not_split_from_its_copy(simulation)
     key_id, _limit = COMMAND.findall(run(simulation, "provision"))[0]
     outcome = simulation.run(Run("rotate", {"keyops_rotate_key_ids": key_id}, original.name))
     assert "also in use on" in outcome.message
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("name", ["www", "mail"])
+def test_the_comparison_costs_the_original_nothing_and_each_clone_the_same(simulation, monkeypatch, name):
+    original = add_original(simulation, name)
+    warn = cloned_keys.warn
+    counts = {}
+
+    def count_reads(context, *arguments):
+        spies = {method: mock.Mock(wraps=getattr(context.vault, method)) for method in ("_read", "_exists", "_list")}
+        with mock.patch.multiple(context.vault, **spies):
+            warnings = warn(context, *arguments)
+        assert not spies["_list"].called
+        calls = spies["_read"].call_args_list + spies["_exists"].call_args_list
+        counts[context.host] = counts.get(context.host, 0) + sum(len(call.args[0]) for call in calls)
+        return warnings
+
+    monkeypatch.setattr(cloned_keys, "warn", count_reads)
+    first = add_clone(simulation, original, name)
+    run(simulation, "provision")
+    cost = counts[first.name]
+    add_clone(simulation, original, name)
+    last = add_clone(simulation, original, name)
+    run(simulation, "provision")
+    assert counts[original.name] == 0
+    assert 0 < counts[last.name] <= cost
 
 
 def test_hosts_with_a_common_address_share_their_key(simulation):

@@ -31,17 +31,22 @@ def give_away(root: Path) -> Path:
 def test_no_key_or_certificate_is_added(tmp_path):
     site = TokenSite(tmp_path, "signature")
     key_id = get_key_id(site.provision())
-    file_key = {"key": str(tmp_path / "file.key"), "usage": "signature", "algorithm": "ec-p256"}
+    file_key = {"key": str(tmp_path / "file.key"), "usage": "key_agreement", "algorithm": "ec-p256"}
     site.succeed("private_key", keys=[file_key])
     directory = give_away(tmp_path)
     files = set(directory.iterdir())
     other = site.token.key("other")
+    export = {"keys": [{"key": file_key["key"]}], "dest": other["key"], "pin": other["pin"], "format": "token"}
     tasks = {
         "rotated_keys": {"keys": [site.item], "issuer": site.issuer, "key_ids": [key_id]},
-        "provisioned_keys": {"keys": [{**site.item, "certificate_on_token": True}], "issuer": site.issuer},
+        "provisioned_keys": {
+            "keys": [{**site.item, "certificate_on_token": True}],
+            "issuer": site.issuer,
+            **site.archiving,
+        },
         "private_key": {"keys": [{**file_key, **other}]},
         "hsm_certificate": {"keys": [{**site.token.key("mail"), "certificate": site.item["certificate"]}]},
-        "key_export": {"keys": [{"key": file_key["key"], "dest": other["key"], "pin": other["pin"]}]},
+        "key_export": {"exports": [export]},
     }
     for module, options in tasks.items():
         for check_mode in (True, False):
