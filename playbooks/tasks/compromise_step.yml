@@ -20,6 +20,7 @@
     spared: "{{ keyops_spared_keys | default(omit) }}"
     revoke_first: "{{ keyops_revoke_first | default(omit, true) }}"
     fleet: "{{ query('ansible.builtin.inventory_hostnames', keyops_hosts | default('all:!localhost')) }}"
+    _playbook_step: "{{ __keyops_step }}"
     _within_limit: "{{ __keyops_fleet_within_limit | default(omit) }}"
     found_as: "{{ omit if __keyops_step == 'ban' else '__keyops_searched' }}"
     revoked: "{{ __keyops_revoked | default([]) }}"

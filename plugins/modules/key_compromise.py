@@ -74,6 +74,10 @@ options:
   dest:
     description: Path on the controller for the report.
     type: path
+  _playbook_step:
+    description: Internal. The step of the playbook. Those after V(ban) reuse what it has read of the vault's history.
+    type: str
+    version_added: 1.6.0
   _within_limit:
     description: Internal. The hosts of O(fleet) that C(--limit) includes.
     type: list
@@ -185,6 +189,7 @@ ARGUMENT_SPEC = {
     "found_as": {"type": "str"},
     "revoke_first": {"type": "bool", "default": False},
     "dest": {"type": "path"},
+    "_playbook_step": {"type": "str"},
     "_within_limit": {"type": "list", "elements": "str"},
 }
 

@@ -28,6 +28,7 @@ ROUND_TRIP = 0.020
 _LOOPBACK = "127.0.0.1"
 _BACKLOG = 1024
 _CHUNK = 1 << 16
+_BAN = re.compile(rb"(POST|PUT) \S+/data/freezes/ban/")
 #: How a connection ends when a worker exits, or ignores that the server has closed an idle connection.
 _DISCONNECTED = (ConnectionError, TimeoutError, asyncio.IncompleteReadError)
 
@@ -42,6 +43,8 @@ class DistantServer(Cluster):
         self.url = f"https://{_LOOPBACK}:{self._delaying.getsockname()[1]}"
         context = multiprocessing.get_context("fork")
         self._requests = context.RawValue("Q", 0)
+        #: The number of the first request that has written a ban since this value was 0.
+        self.first_ban = context.RawValue("Q", 0)
         self._relay = context.Process(target=lambda: asyncio.run(self._serve()), daemon=True)
 
     @property
@@ -91,6 +94,8 @@ class DistantServer(Cluster):
                 length = re.search(rb"(?im)^content-length: *(\d+)", header)
                 body = await reader.readexactly(int(length[1]) if length else 0)
                 self._requests.value += 1
+                if not self.first_ban.value and _BAN.match(header):
+                    self.first_ban.value = self._requests.value
                 writer.write(header + body)
 
 

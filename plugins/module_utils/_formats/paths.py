@@ -351,9 +351,13 @@ def fresh_successor(key_id: str) -> str:
     return f"signing/fresh/{key_id}"
 
 
+TOKEN_USERS = f"{SIGNING}user/"
+TOKEN_USER_DIGITS = 32
+
+
 def token_user(key_id: str, number: int) -> str:
     """Return the vault path of a note that names a host which has had this key on a token."""
-    return f"signing/user/{key_id[:32]}{number:012d}"
+    return f"{TOKEN_USERS}{key_id[:TOKEN_USER_DIGITS]}{number:012d}"
 
 
 def owner_state(owner_digest: str, number: int) -> str:

@@ -9,10 +9,14 @@ from typing import Any, TypedDict
 
 from .incidents import IncidentOptions
 
+#: The ``_playbook_step`` that uses nothing from earlier tasks.
+FIRST_STEP = "ban"
+
 
 class _InternalOptions(TypedDict, total=False):
     """The options that only the collection sets."""
 
+    _playbook_step: str | None
     _within_limit: list[str] | None
 
 

@@ -35,7 +35,9 @@ from . import vault_contents
 _Approvals = dict[tuple[str, str], list[bytes]]
 
 
-def write_requests(source: Vault, request_id: str, key_ids: list[str], directory: str) -> AgentFiles:
+def write_requests(
+    source: Vault, request_id: str, key_ids: list[str], directory: str, alarm_reasons: Mapping[str, str]
+) -> AgentFiles:
     """Write a file with the recovery request and the agent's encrypted shares for each agent of these keys.
 
     Former agents get a file too: their old shares can still recover the keys if their successors fail.
@@ -60,7 +62,7 @@ def write_requests(source: Vault, request_id: str, key_ids: list[str], directory
         current_agents |= _collect_agent_names(current)
     names = sorted(all_agents)
 
-    alarm_objects = alarms.build_objects(alarms.read_with_log(source, key_ids))
+    alarm_objects = alarms.build_objects(alarm_reasons)
     files = []
     for number, name in enumerate(names, start=1):
         # Perform the reads of recovery_approval, so that vault.objects collects what this agent needs.

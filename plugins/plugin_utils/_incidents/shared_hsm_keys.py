@@ -17,22 +17,22 @@ from collections.abc import Collection, Mapping
 from ...module_utils._stores.location import KeyLocation, can_be_shared
 from .._ansible.hsm_keys import ReadSharedKeys, SharedKey
 from .._host_survey.survey import HostSurvey
-from .._ledger import holders, holdings, proven_keys, standing
+from .._ledger import holders, holdings, standing
+from .._ledger.history_index import HistoryIndex
 from .._ledger.key_evidence import KeyEvidence
-from .._recoverability.survey import Survey
 from .._vault.contract import Vault
 
 
 def find(
-    vault: Vault, survey: Survey, host: str, inventory_hosts: Collection[str], read_shared_keys: ReadSharedKeys
+    vault: Vault, history: HistoryIndex, host: str, inventory_hosts: Collection[str], read_shared_keys: ReadSharedKeys
 ) -> dict[str, SharedKey]:
-    """Return, by key ID, the declaration under which a host has or had each key. ``survey`` has all archived keys."""
+    """Return, by key ID, the declaration under which a host has or had each key."""
     declared = {key.identity: key for key in read_shared_keys(host) if isinstance(key, SharedKey)}
     if not declared:
         return {}
     claimed = {certificate.key_id for certificate in holdings.list_certificates(vault, host)}
-    claimed |= proven_keys.list_claimed_on_tokens(vault, survey.archives, host)
-    evidence = KeyEvidence(vault, claimed, survey.archives)
+    claimed |= history.list_claimed_on_tokens(host)
+    evidence = KeyEvidence(vault, claimed)
     users = holders.find_token_users(evidence, inventory_hosts)
 
     proofs = [proof for proof in evidence.proofs if KeyLocation.parse(proof.location).identity_in_use in declared]  # 1

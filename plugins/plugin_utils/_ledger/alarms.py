@@ -15,7 +15,6 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 
 from ...module_utils._formats import paths
 from ...module_utils._formats.names import escape_controls
-from ...module_utils._statements import event_statement
 from ...module_utils._statements.event_statement import Event
 from .._vault import paging
 from .._vault.contract import Vault
@@ -27,7 +26,6 @@ _SIGNING_ALARM_ACTIONS = ("archive", "freeze", "audit")
 _MAX_REASON_LENGTH = 300
 #: An alarm object for this ID, which no key has, marks that every alarm in the event log also has its own object.
 _COMPLETE_MARKER_ID = "0"
-_PAGE_SIZE = 200
 
 
 def build_objects(reasons: Mapping[str, str]) -> dict[str, bytes]:
@@ -80,13 +78,8 @@ def add_logged(vault: Vault, reasons: Mapping[str, str]) -> bool:
     return changed
 
 
-def _read_possible_alarms(vault: Vault) -> Iterable[Event]:
-    events = paging.walk_objects(vault, paths.EVENTS, _PAGE_SIZE)
-    return event_statement.parse_all(content for _path, content in events if may_be_alarm(content))
-
-
 def read_with_log(
-    vault: Vault, key_ids: Collection[str], read_events: Callable[[Vault], Iterable[Event]] = _read_possible_alarms
+    vault: Vault, key_ids: Collection[str], read_events: Callable[[Vault], Iterable[Event]]
 ) -> dict[str, str]:
     """Return, by key ID, any recorded evidence that these archived encryption keys are also used to sign.
 

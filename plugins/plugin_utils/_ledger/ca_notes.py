@@ -11,7 +11,7 @@ its certificate is from the host that has proven possession of its key.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 
 from ...module_utils._ca.ca_records import KEY_COMPROMISE
 from ...module_utils._errors import FormatError, VaultError
@@ -25,12 +25,23 @@ from .entries import key_notes, revoked_cas
 from .entries.key_notes import KnownCertificate
 
 
-def record_stolen(vault: Vault, key_ids: Collection[str], certificates: Iterable[bytes]) -> None:
-    """Note the CAs among banned keys. ``certificates`` has the DER of their certificates, which may lack a root's."""
+def record_stolen(
+    vault: Vault,
+    key_ids: Collection[str],
+    certificates: Iterable[bytes],
+    list_stored: Callable[[], Iterable[KnownCertificate]],
+) -> None:
+    """Note the CAs among banned keys.
+
+    Args:
+        certificates: The DER of their certificates, which may lack a root's.
+        list_stored: Returns at least all CA certificates in the vault. It is called only if a CA's key is banned.
+    """
     public_keys = _store_ca_keys(vault, certificates)
     registered = signing_register.find_claimed_ca_keys(vault, key_ids)
     public_keys += signing_register.read_public_keys(vault, registered)
-    _record(vault, public_keys)
+    if public_keys:
+        _record(vault, public_keys, list_stored())
 
 
 def record_reported(
@@ -46,18 +57,16 @@ def record_reported(
     try:
         public_keys = _store_ca_keys(vault, revoked)
         if public_keys:
-            _record(vault, public_keys)
+            _record(vault, public_keys, key_notes.iterate_certificates(vault))
             revoked_cas.add_taints(vault, map(identity.key_id, public_keys))
     except VaultError as error:
         return [f"rotate, the status and the audit may not know that a revoked CA's certificates are invalid: {error}"]
     return []
 
 
-def _record(vault: Vault, public_keys: Collection[bytes]) -> None:
-    """Note the CAs with these DER public keys, and all CAs below them."""
-    if not public_keys:
-        return
-    subordinates = _list_proven_ca_certificates(vault)
+def _record(vault: Vault, public_keys: Collection[bytes], stored: Iterable[KnownCertificate]) -> None:
+    """Note the CAs with these DER public keys, and all CAs that the ``stored`` certificates show below them."""
+    subordinates = _list_proven_ca_certificates(vault, stored)
     key_ids: dict[str, str] = {}
     while public_keys:
         for public_key in public_keys:
@@ -76,9 +85,9 @@ def _find_new_subordinates(certificates: Iterable[KnownCertificate], key_ids: Ma
     return public_keys
 
 
-def _list_proven_ca_certificates(vault: Vault) -> list[KnownCertificate]:
+def _list_proven_ca_certificates(vault: Vault, stored: Iterable[KnownCertificate]) -> list[KnownCertificate]:
     """Return the stored CA certificates that were observed on the host that has registered their key."""
-    certificates = [certificate for certificate in key_notes.iterate_certificates(vault) if is_ca(certificate.der)]
+    certificates = [certificate for certificate in stored if is_ca(certificate.der)]
     hosts = signing_register.read_claimed_hosts(vault, {certificate.key_id for certificate in certificates})
     return [certificate for certificate in certificates if hosts.get(certificate.key_id) == certificate.host]
 

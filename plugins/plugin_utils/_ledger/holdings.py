@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from ...module_utils._stores import spellings
 from ...module_utils._stores.location import KeyLocation
 from .._vault.contract import Vault
-from . import location_notes, signing_register, standing
+from . import location_notes, signing_register, slot_notes, standing
 from .entries import key_notes, observed_keys, token_users
 from .entries.key_notes import KnownCertificate, Replacement
 from .entries.token_users import TokenKeys
@@ -42,6 +42,17 @@ def find_archived_keys(vault: Vault, hosts: Collection[str]) -> dict[str, dict[s
 def find_token_keys(vault: Vault, host: str) -> TokenKeys:
     """Return the keys that a host has recorded on tokens, and the locations there that it has given up."""
     return token_users.read_journals(vault, [host])[host]
+
+
+def list_current_keys(vault: Vault, host: str) -> set[str]:
+    """Return the key IDs in a host's notes of its archived keys, certificates, tokens and disks. Nothing is listed."""
+    key_ids = set(find_archived_keys(vault, [host])[host].values())
+    observed = observed_keys.read_all(vault, [host])[host]
+    key_ids.update(observed_keys.list_last_certified(observed).values())
+    on_tokens = find_token_keys(vault, host)
+    key_ids.update(on_tokens.current.values(), on_tokens.incoming.values())
+    key_ids.update(note.key_id for note in slot_notes.read(vault, [host])[host])
+    return key_ids - {""}
 
 
 def list_certificates(vault: Vault, host: str) -> list[KnownCertificate]:

@@ -23,11 +23,12 @@ def find_archived_or_registered(vault: Vault, key_ids: Collection[str]) -> set[s
     return {*records.read_first_revisions(vault, key_ids), *signing_register.find_registered(vault, key_ids)}
 
 
-def find_unknown(vault: Vault, archives: Archives, key_ids: Collection[str]) -> set[str]:
+def find_unknown(vault: Vault, key_ids: Collection[str]) -> set[str]:
     """Return the keys that are neither archived, banned, registered, certified nor replaced."""
-    unknown = set(key_ids) - archives.keys()
+    unknown = set(key_ids)
     unknown -= standing.find_banned(vault, key_ids)
     unknown -= signing_register.find_registered(vault, key_ids)
+    unknown.difference_update(records.select_listed(vault, unknown))
     if unknown:
         unknown -= _find_certified(vault, unknown)
         unknown -= {rotation.key_id for rotation in key_notes.read_replacements(vault, unknown)}

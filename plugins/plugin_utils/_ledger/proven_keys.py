@@ -4,13 +4,15 @@
 
 """Find all keys whose possession a host has proven. Only these may be banned or revoked because of that host.
 
-The vault has no index by host, so each question reads the whole signing register, and takes all archived keys.
+The vault has no index by host, so each question that takes all archived keys also reads the whole signing register.
+A run that asks in several tasks uses history_index.py.
 """
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Iterator
+import re
+from collections.abc import Collection, Iterable, Iterator
 from itertools import chain
 
 from ...module_utils._errors import FormatError, RecoveryError
@@ -19,39 +21,41 @@ from ...module_utils._keys.identity import key_id_of_certificate
 from ...module_utils._statements import request_statement
 from .._vault import paging
 from .._vault.contract import Vault
-from . import holdings, signing_register
-from .key_evidence import Archives, KeyEvidence
+from . import holdings, records, signing_register
+from .key_evidence import Archives
 
 _PAGE_SIZE = 1000
+_ID = re.compile("[0-9a-f]{64}")
 
 
-def list_proven(vault: Vault, archives: Archives, host: str) -> frozenset[str]:
-    """Return the keys that a host has archived, registered as signing keys, or signed recovery requests with."""
-    return find_proven(vault, archives, [host])[host]
+def find_noted(vault: Vault, host: str, candidates: Iterable[str]) -> set[str]:
+    """Return the keys that a host has archived or registered, among those in its notes and the ``candidates``.
+
+    The cost does not grow with the vault.
+    """
+    key_ids = select_ids(holdings.list_current_keys(vault, host).union(candidates))
+    proven = signing_register.find_proven_by(vault, key_ids, [host])[host]
+    revisions = chain.from_iterable(records.read_valid(vault, key_ids).values())
+    return proven | {revision.key_id for revision in revisions if revision.host == host}
 
 
 def find_proven(vault: Vault, archives: Archives, hosts: Collection[str]) -> dict[str, frozenset[str]]:
-    """Return ``list_proven`` for each host, from one pass over the vault."""
+    """Return the keys that each host has archived, registered as signing keys, or signed recovery requests with."""
     if not hosts:
         return {}
-    proven = signing_register.find_proven_by(vault, _list_names(vault, paths.SIGNING), hosts)
+    proven = signing_register.find_proven_by(vault, list_ids(vault, paths.SIGNING), hosts)
     archived = ((record.host, record.key_id) for record in chain.from_iterable(archives.values()))
-    for host, key_id in chain(archived, _iterate_requester_keys(vault)):
+    requesters = iterate_requester_keys(vault, list_ids(vault, paths.REQUESTS))
+    for host, key_id in chain(archived, requesters):
         if host in proven:
             proven[host].add(key_id)
     return {host: frozenset(key_ids) for host, key_ids in proven.items()}
 
 
-def list_claimed_on_tokens(vault: Vault, archives: Archives, host: str) -> frozenset[str]:
-    """Return the archived or registered keys of any host that this one has ever claimed to have on a token."""
-    evidence = KeyEvidence(vault, [*archives, *_list_names(vault, paths.SIGNING)])
-    return frozenset(key_id for key_id, hosts in evidence.token_claimants.items() if host in hosts)
-
-
 def list_proving_hosts(vault: Vault, archives: Archives) -> frozenset[str]:
     """Return the hosts that have archived a key or registered a signing key."""
     archiving = frozenset(record.host for record in chain.from_iterable(archives.values()))
-    return archiving | signing_register.find_hosts_with_proof(vault, _list_names(vault, paths.SIGNING))
+    return archiving | signing_register.find_hosts_with_proof(vault, list_ids(vault, paths.SIGNING))
 
 
 def select_unknown_hosts(vault: Vault, archives: Archives, hosts: Collection[str]) -> list[str]:
@@ -61,9 +65,9 @@ def select_unknown_hosts(vault: Vault, archives: Archives, hosts: Collection[str
     return [host for host in uncertified if not holdings.find_token_keys(vault, host).current]
 
 
-def _iterate_requester_keys(vault: Vault) -> Iterator[tuple[str, str]]:
+def iterate_requester_keys(vault: Vault, request_ids: Iterable[str]) -> Iterator[tuple[str, str]]:
     """Yield the host of each recovery request, and the ID of the key that has signed it."""
-    request_paths = map(paths.recovery_request, _list_names(vault, paths.REQUESTS))
+    request_paths = map(paths.recovery_request, request_ids)
     for path, content in paging.read_each(vault, request_paths, _PAGE_SIZE):
         with contextlib.suppress(FormatError, RecoveryError):  # the status report lists invalid recovery requests
             request_id = path.partition("/")[2]
@@ -71,6 +75,11 @@ def _iterate_requester_keys(vault: Vault) -> Iterator[tuple[str, str]]:
             yield recovery_request.host, key_id_of_certificate(recovery_request.requester_certificate)
 
 
-def _list_names(vault: Vault, prefix: str) -> list[str]:
-    """Return the names of the vault objects directly under a top-level path prefix, such as ``signing/``."""
-    return [path.removeprefix(prefix) for path in paging.walk_paths(vault, prefix) if path.count("/") == 1]
+def list_ids(vault: Vault, prefix: str) -> list[str]:
+    """Return the IDs directly below a prefix, such as ``signing/``, without listing the notes further down."""
+    return select_ids(vault.list_level(prefix))
+
+
+def select_ids(names: Iterable[str]) -> list[str]:
+    """Return the names that have the form of a key ID or a request ID."""
+    return [name for name in names if _ID.fullmatch(name)]

@@ -78,6 +78,13 @@ def read_first_revisions(vault: Vault, key_ids: Iterable[str]) -> dict[str, Revi
     return {key_id: _parse_revision(key_id, 1, content) for key_id, content in contents.items()}
 
 
+def select_listed(vault: Vault, key_ids: Set[str]) -> list[str]:
+    """Return, sorted, those of the keys that have any object among the records, even one that no reader reaches."""
+    if not key_ids:
+        return []
+    return [key_id for key_id in vault.list_level(paths.RECORDS) if key_id in key_ids]
+
+
 def read_valid(vault: Vault, key_ids: Iterable[str]) -> ValidRevisions:
     """Return the valid revisions of each key's archive record, oldest first."""
     return {key_id: list_valid(series) for key_id, series in read_revisions(vault, key_ids).items()}

@@ -14,7 +14,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -67,10 +67,14 @@ class RequestLetters:
         directory = _choose_directory(vault, letters_dir)
         return cls(PredictedVault.of(vault) if check_mode else vault, request_id, directory, check_mode)
 
-    def write(self) -> Dispatch:
-        """Write a letter to each agent whose approval is awaited, unless the agent already has one."""
+    def write(self, alarm_reasons: Mapping[str, str]) -> Dispatch:
+        """Write a letter to each agent whose approval is awaited, unless the agent already has one.
+
+        ``alarm_reasons`` has the alarms of the requested keys. A letter shows only those that have a note in the vault.
+        """
         remedy = "Run the playbook agents for the letters."
         try:
+            alarms.add(self.vault, alarm_reasons)
             due_letters = self._find_due_letters()
             if due_letters is None:
                 return Dispatch(lines=[f"The current agents cannot recover every key. {remedy}"])
@@ -88,10 +92,8 @@ class RequestLetters:
     def _find_due_letters(self) -> DueLetters | None:
         """Return the letters to the agents who have yet to approve; None if they are too few for one of the keys."""
         request = stored_requests.read_verified(self.vault, self.request_id)
-        events = activity.read_events(self.vault)
-        logged_alarms = alarms.find_in_events(events)
-        alarms.add(self.vault, {key_id: logged_alarms[key_id] for key_id in request.key_ids if key_id in logged_alarms})
-        step = Step("approve", self.request_id, reason=policy_notes.summarize_requests(events).get(self.request_id, ""))
+        violations = policy_notes.read_summary(self.vault, self.request_id, request.key_ids)
+        step = Step("approve", self.request_id, reason=violations)
 
         current = current_revisions.read_current(self.vault, request.key_ids)
         absent_ids = self._find_absent_ids(current.values())

@@ -11,14 +11,20 @@ the run that writes the letters does not know the requesting host's policy. It a
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
+from ...module_utils._formats import paths
 from ...module_utils._formats.names import escape_controls
+from ...module_utils._statements import event_statement
 from ...module_utils._statements.event_statement import Event
+from .._vault import paging
+from .._vault.contract import Vault
+from . import event_log
 
 MARKER = "against the policy: "
 _REQUEST_DETAIL = re.compile(r"request ([0-9a-f]{64})")
 _MAX_SUMMARY_LENGTH = 1000
+_EVENTS_PER_READ = 16
 
 
 def append(detail: str, violations: Sequence[str]) -> str:
@@ -43,6 +49,25 @@ def summarize_requests(events: Iterable[Event]) -> dict[str, str]:
             details = [detail.removeprefix(MARKER) for _key_id, detail in event.keys if detail.startswith(MARKER)]
             notes.setdefault(request[1], set()).update(details)
     return {request_id: _build_line(details) for request_id, details in notes.items()}
+
+
+def read_summary(vault: Vault, request_id: str, key_ids: Iterable[str]) -> str:
+    """Return the line of ``summarize_requests`` for one request, or "". The log is read only back to its events."""
+    unseen = set(key_ids)  # many keys are split over several events
+    events = []
+    for event in _read_backward(vault):
+        if (event.action, event.outcome) == ("request", "success") and event.detail.startswith(f"request {request_id}"):
+            events.append(event)
+            unseen.difference_update(key_id for key_id, _detail in event.keys)
+            if not unseen:
+                break
+    return summarize_requests(events).get(request_id, "")
+
+
+def _read_backward(vault: Vault) -> Iterator[Event]:
+    numbers = range(event_log.read_head(vault).number, 0, -1)
+    for _path, content in paging.read_each(vault, map(paths.event, numbers), _EVENTS_PER_READ):
+        yield from event_statement.parse_all([content])
 
 
 def _build_line(details: Iterable[str]) -> str:

@@ -6,7 +6,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import islice
@@ -43,7 +43,7 @@ _KEYS_PER_BATCH = 500
 
 @dataclass(frozen=True)
 class Survey:
-    """The recoverability of all keys in a vault.
+    """The recoverability of all keys in a vault, or of those that ``read_partial_survey`` was given.
 
     Attributes:
         keys: The assessments, by key ID.
@@ -86,7 +86,16 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], host
     if hosts and any(key.is_without_host(hosts) for key in keys):
         keys = _resolve_renamed_hosts(vault, keys, hosts)
         keys = _mark_retired_hosts(vault, keys, hosts)
+    return replace(_assess_keys(vault, recovery_groups, keys), invalid=reader.invalid, hidden=reader.hidden)
 
+
+def read_partial_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], key_ids: Set[str]) -> Survey:
+    """Return the survey of a vault as if it had only these keys, without ``invalid`` and ``hidden``."""
+    keys = list(_ArchiveReader(vault).read_selected(key_ids))
+    return _assess_keys(vault, recovery_groups, keys)
+
+
+def _assess_keys(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], keys: Sequence[ArchivedKey]) -> Survey:
     archived_revisions = (key.revisions for key in keys if not key.is_destroyed)
     roster = read_roster(vault, recovery_groups, archived_revisions)
     received = deposits.read_received(vault, roster.group_names)
@@ -94,7 +103,7 @@ def read_survey(vault: Vault, recovery_groups: Sequence[Mapping[str, Any]], host
     for key in _read_superseded(vault, assessments):
         assessments[key.key_id] = assess(key, roster, received)
     slot_notes = keys_in_use.read_notes(vault, (key.revisions[0] for key in keys if key.revisions))
-    return Survey(assessments, roster, received, reader.invalid, reader.hidden, slot_notes)
+    return Survey(assessments, roster, received, slot_notes=slot_notes)
 
 
 def _read_superseded(vault: Vault, assessments: Mapping[str, Recoverability]) -> list[ArchivedKey]:
@@ -181,6 +190,12 @@ class _ArchiveReader:
             for key in self._read_key_states(entries):
                 self._collect_problems(key, entries[key.key_id], names_by_key_id[key.key_id])
                 yield key
+
+    def read_selected(self, key_ids: Set[str]) -> Iterator[ArchivedKey]:
+        """Yield the state of those of these keys that ``read_all`` would yield."""
+        listed = iter(records.select_listed(self._vault, key_ids))
+        while batch := list(islice(listed, _KEYS_PER_BATCH)):
+            yield from self._read_key_states(records.read_revisions(self._vault, batch))
 
     def _collect_problems(
         self, key: ArchivedKey, series: Sequence[records.RevisionOrProblem], names: list[str]

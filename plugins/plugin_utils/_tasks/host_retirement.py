@@ -51,6 +51,7 @@ from .._items.declarations import Declaration
 from .._ledger import certificate_standing, holders, holdings, key_movements, proven_keys, standing, unwanted_requests
 from .._ledger.certificate_chains import Leaf
 from .._ledger.entries import host_states, key_notes
+from .._ledger.history_index import HistoryIndex
 from .._ledger.key_evidence import KeyEvidence
 from .._ledger.unexpired_certificates import Certificate
 from .._log import event_log, known_heads
@@ -276,7 +277,7 @@ def _plan_removal(
     own = hsm_keys.read_items(item.options for item in declared).union(task.read_shared_keys(host))
     declarations = token_removal.Declarations(own, task.read_shared_keys, covers_successors=True)
     shared = token_removal.find_obstacles(task.vault, states.keys(), task.hosts, locations, declarations)
-    on_shared_hsms = shared_hsm_keys.find(task.vault, survey, host, task.hosts, task.read_shared_keys)
+    on_shared_hsms = shared_hsm_keys.find(task.vault, HistoryIndex(task.vault), host, task.hosts, task.read_shared_keys)
     successors = _find_shared_successors(keys_to_remove, shared, on_shared_hsms.keys())
     keys_to_remove = [item for item in keys_to_remove if item.key.path not in successors]
     selection.staying += [item.key.path for item in keys_to_remove if item.may_be_another_hosts(shared, proven)]

@@ -6,14 +6,15 @@
 
 1. The stolen keys are those that the operator names, and those whose possession a compromised host has *proven*. A
    host's unproven claim selects no key, unless the inventory declares that it shares the key (shared_hsm_keys.py).
-2. The host is taken out of service, and the keys are banned. A key ID that neither the vault nor a host has may be
-   mistyped, and is not banned.
+2. The host is taken out of service, and the keys are banned: first those in its notes, then those that a search of the
+   vault's history finds. A key ID that neither the vault nor a host has may be mistyped, and is not banned.
 3. The certificates of these keys that the hosts' searches found are recorded, and the revocable ones are returned.
 4. Revocations are recorded, and the report is written.
 
 With ``departed_owner``, _incidents/departure.py takes the place of steps 1 to 3.
 
 The vault has all the state, so every call can be repeated. In check mode, new objects go to a copy in memory.
+The calls of one playbook share an index of the history, so that they read it once.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from ...module_utils._errors import AlgorithmUnavailable, FormatError, OptionError
+from ...module_utils._errors import AlgorithmUnavailable, FormatError, OptionError, StateError
 from ...module_utils._fs import safe_files
 from ...module_utils._keys import certificate_parts
 from ...module_utils._protocol import key_compromise as protocol
@@ -31,6 +32,7 @@ from ...module_utils._protocol.common import TaskResult
 from ...module_utils._remedies import offer
 from ...module_utils._statements.codec import check_reason
 from ...module_utils._usage import certificate_reading
+from .._ansible import run_files
 from .._ansible.controller_task import ControllerTask
 from .._archive import short_ids
 from .._certificates import absent_cas, lost_records
@@ -56,16 +58,19 @@ from .._ledger import (
     owner_spellings,
     proven_keys,
     signing_register,
+    slot_notes,
     standing,
     unwanted_requests,
 )
 from .._ledger.entries import bans, host_states, key_notes
 from .._ledger.entries.key_notes import KnownCertificate
+from .._ledger.history_index import HistoryIndex
 from .._ledger.key_evidence import KeyEvidence
 from .._log import event_log, known_heads
+from .._membership.roster import build_roster
 from .._owners.declared_owners import OwnedItem
 from .._recoverability import assessment, explanations
-from .._recoverability.survey import Survey, read_survey
+from .._recoverability.survey import Survey, read_partial_survey
 from .._vault.predicted import PredictedVault
 
 
@@ -88,8 +93,26 @@ def run(
         task = replace(task, vault=PredictedVault.of(task.vault))
     if params["departed_owner"]:
         return _run_departure(task, params["departed_owner"], owned, has_roots)
-    survey = read_survey(task.vault, params["recovery_groups"])
+    build_roster(params["recovery_groups"])  # refuses invalid groups before anything changes
 
+    step = params.get("_playbook_step")
+    index_name = f"index of the history of {task.vault.address}"
+    is_continued = step not in (None, protocol.FIRST_STEP)
+    history = HistoryIndex(task.vault, run_files.read(index_name) if is_continued else None)
+    result = _run_theft(task, history, has_roots)
+    if step:
+        try:
+            run_files.write(index_name, history.sections)
+        except StateError as error:  # a full disk must not stop an incident
+            task.warn(f"the next step may read the vault's history again, because {error}")
+    return result
+
+
+def _run_theft(
+    task: ControllerTask[protocol.Options], history: HistoryIndex, has_roots: Callable[[str], bool]
+) -> TaskResult:
+    """Perform steps 1 to 4."""
+    params = task.params
     given_certificates = _read_certificate(params["certificate"])
     _refuse_successor(task, given_certificates)
     named_key_ids = {_require_key_id(task, key_id) for key_id in params["key_ids"]}
@@ -99,29 +122,32 @@ def run(
     host_key_ids: set[str] = set()
     changed = False
     if params["host"]:
-        host_key_ids, changed = _isolate_host(task, survey, named_key_ids)  # 1, 2
+        host_key_ids, changed = _isolate_host(task, history, named_key_ids)  # 1, 2
 
     fleet = host_keys.list_in_service(task.vault, params["fleet"])
     searches = _read_searches(task, fleet)
 
-    unknown = _find_unknown_key_ids(task, survey, named_key_ids, given_certificates, searches)
+    unknown = _find_unknown_key_ids(task, named_key_ids, given_certificates, searches)
     key_ids = (named_key_ids - unknown) | host_key_ids
     changed |= _ban_keys(task, key_ids, host_key_ids)
 
     copies = {host: stolen_copies.find(search, key_ids) for host, search in searches.items()}
-    _excuse_offline_cas(task, survey, key_ids | unknown, copies)
+    _excuse_offline_cas(task, history, key_ids | unknown, copies)
     certificates = list(given_certificates)
     for search in searches.values():
         certificates += host_keys.list_certificates(search, key_ids)
     key_notes.add_certificates(task.vault, certificates)  # 3
 
-    revoked = _record_revocations(task, survey, key_ids, copies)  # 4
-    remaining_steps = _list_remaining_steps(task, survey, key_ids, unknown, copies)
+    survey = _survey_stolen_keys(task, history, key_ids)
+    undecided = _list_undecided_keys(task, history, key_ids)
+    revoked = _record_revocations(task, history, survey, key_ids, copies)  # 4
+    remaining_steps = list(compromise_steps.list_for_key_ids(unknown, undecided))
+    remaining_steps += _list_remaining_steps(task, survey, key_ids, unknown, copies)
     remaining_steps += _list_steps_for_revocations(task, revoked, has_roots)
     disks = stolen_disk_keys.evaluate(task.vault, survey, key_ids, searches)
     if params["found"] is not None:
         remaining_steps += disks.steps
-    lines = _write_report(task, survey, key_ids, searches, copies, revoked, disks, remaining_steps)
+    lines = _write_report(task, survey, key_ids, undecided, searches, copies, revoked, disks, remaining_steps)
     devices = stolen_disk_keys.list_devices(survey, key_ids)
     return {
         "changed": changed or bool(revoked.newly_revoked),
@@ -137,6 +163,17 @@ def run(
         "left": remaining_steps,
         "lines": lines,
     }
+
+
+def _survey_stolen_keys(task: ControllerTask[protocol.Options], history: HistoryIndex, key_ids: set[str]) -> Survey:
+    """Assess the stolen keys' archives. The survey has all agents and, if a disk key is stolen, all hosts' slots."""
+    groups = task.params["recovery_groups"]
+    samples = set() if groups else history.list_agent_samples()
+    survey = read_partial_survey(task.vault, groups, key_ids | samples)
+    if not stolen_disk_keys.list_devices(survey, key_ids):
+        return survey
+    all_notes = slot_notes.read(task.vault, history.list_disk_hosts())
+    return replace(survey, slot_notes={**all_notes, **survey.slot_notes})
 
 
 def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str]) -> dict[str, HostSurvey]:
@@ -157,12 +194,12 @@ def _read_searches(task: ControllerTask[protocol.Options], fleet: Sequence[str])
 
 
 def _excuse_offline_cas(
-    task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], copies: stolen_copies.FleetCopies
+    task: ControllerTask[protocol.Options], history: HistoryIndex, key_ids: set[str], copies: stolen_copies.FleetCopies
 ) -> None:
     """Only warn of an offline CA's absent host or token, if the vault knows its keys and none of them is stolen."""
     for host, found in copies.items():
         if absent_cas.is_unreachable((task.params["found"] or {}).get(host)) and task.is_offline_host(host):
-            proven = proven_keys.list_proven(task.vault, survey.archives, host)
+            proven = history.list_proven(host)
             has_only_other_keys = bool(proven) and key_ids.isdisjoint(proven)
             if has_only_other_keys and absent_cas.may_host_stay_absent(task.vault, host, task.is_offline, key_ids):
                 found.problem = None
@@ -334,21 +371,20 @@ def _require_same_incident(host: str, rebuilt: standing.HostState, reason: str) 
 
 
 def _isolate_host(
-    task: ControllerTask[protocol.Options], survey: Survey, named_key_ids: set[str]
+    task: ControllerTask[protocol.Options], history: HistoryIndex, named_key_ids: set[str]
 ) -> tuple[set[str], bool]:
     """Record in the central key archive that a host is compromised or, with the option ``rebuilt``, reinstalled since.
 
-    ``survey`` describes all archived keys. ``named_key_ids`` are the keys that the operator has named as stolen.
+    ``named_key_ids`` are the keys that the operator has named as stolen.
 
     Returns:
-        The IDs of the host's stolen keys, and whether its recorded state changed.
+        The IDs of the host's stolen keys, and whether the vault has changed.
     """
     host = cast(str, task.params["host"])  # run calls this only with a host
     reason = task.params["reason"]
     is_rebuilt = task.params["rebuilt"]
     vault = task.vault
     previous = standing.read_host(vault, host)
-    key_ids = standing.list_banned_with_host(vault, host)
 
     if is_rebuilt and previous.state not in (host_states.COMPROMISED, host_states.REBUILT):
         remedy = offer("run this without it first", "repeat", keyops_rebuilt="false")
@@ -356,39 +392,59 @@ def _isolate_host(
     if previous.is_rebuilt:
         if is_rebuilt:
             # The keys that the host got after it was rebuilt are not part of this incident.
-            proven = proven_keys.list_proven(vault, survey.archives, host)
+            proven = history.list_proven(host)
             banned = standing.find_banned(vault, proven)
             if proven.difference(banned):
                 _require_same_incident(host, previous, reason)
-            return key_ids | banned, False
+            return standing.list_banned_with_host(vault, host) | banned, False
         if previous.reason == reason:
             remedy = offer("Add rebuilt to continue", "repeat", keyops_rebuilt="true")
             raise OptionError(f"host: {host} has since been rebuilt. {remedy}; for a new incident, give another reason")
 
-    key_ids |= proven_keys.list_proven(vault, survey.archives, host)
-    key_ids.update(shared_hsm_keys.find(vault, survey, host, task.hosts, task.read_shared_keys))
+    changed = False
+    if not is_rebuilt:
+        changed = _ban_noted_keys(task, host, named_key_ids)
+
+    key_ids = standing.list_banned_with_host(vault, host) | history.list_proven(host)
+    key_ids.update(shared_hsm_keys.find(vault, history, host, task.hosts, task.read_shared_keys))
     host_keys.require_known_host(host, task.hosts, bool(key_ids or previous.state), "host")
     if is_rebuilt:
-        state = host_states.REBUILT
-        undecided = _list_undecided_keys(task, survey, key_ids | named_key_ids)
+        undecided = _list_undecided_keys(task, history, key_ids | named_key_ids)
         if undecided:
             raise OptionError(f"rebuilt: {compromise_steps.explain_undecided(undecided)}")
         _ban_keys(task, key_ids, key_ids)  # an interrupted run may not have banned them
-    elif previous.is_out_of_service:
-        state = previous.state
+        _record_host_state(task, host, host_states.REBUILT, previous.reason)
+        changed = True
     else:
-        state = host_states.COMPROMISED
-
-    changed = state != previous.state
-    if changed:
-        _log_compromise(task, [], f"host {host} is {state}: {reason}")
-        incident_reason = previous.reason if is_rebuilt else reason
-        host_states.add(vault, host, state, incident_reason)
+        changed |= _take_out_of_service(task, host)
     holdings.release_all(vault, host)
     return key_ids, changed
 
 
-def _list_undecided_keys(task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str]) -> list[str]:
+def _ban_noted_keys(task: ControllerTask[protocol.Options], host: str, named_key_ids: set[str]) -> bool:
+    """Take a host out of service and ban its current keys, which needs no history. Return whether either was new."""
+    noted = proven_keys.find_noted(task.vault, host, named_key_ids)
+    if not noted and host not in task.hosts:
+        return False  # only the history shows whether the name is mistyped
+    was_in_service = _take_out_of_service(task, host)
+    has_new_bans = _ban_keys(task, noted, noted)
+    return was_in_service or has_new_bans
+
+
+def _take_out_of_service(task: ControllerTask[protocol.Options], host: str) -> bool:
+    """Record that a host is compromised, unless it is out of service already. Return whether it was in service."""
+    if standing.read_host(task.vault, host).is_out_of_service:
+        return False
+    _record_host_state(task, host, host_states.COMPROMISED, task.params["reason"])
+    return True
+
+
+def _record_host_state(task: ControllerTask[protocol.Options], host: str, state: str, incident_reason: str) -> None:
+    _log_compromise(task, [], f"host {host} is {state}: {task.params['reason']}")
+    host_states.add(task.vault, host, state, incident_reason)
+
+
+def _list_undecided_keys(task: ControllerTask[protocol.Options], history: HistoryIndex, key_ids: set[str]) -> list[str]:
     """Return the IDs of the keys that the operator must still declare as stolen or not.
 
     The compromised host had these keys on a token, or had their certificates, but never proved their possession.
@@ -397,7 +453,7 @@ def _list_undecided_keys(task: ControllerTask[protocol.Options], survey: Survey,
     if not host or standing.read_host(task.vault, host).is_rebuilt:
         return []
     claimed = {certificate.key_id for certificate in holdings.list_certificates(task.vault, host)}
-    claimed |= proven_keys.list_claimed_on_tokens(task.vault, survey.archives, host)
+    claimed |= history.list_claimed_on_tokens(host)
     claimed -= {*key_ids, *task.params["spared"]}
     return sorted(claimed - standing.find_banned(task.vault, claimed))
 
@@ -418,7 +474,6 @@ def _describe_old_hsm_keys(
 
 def _find_unknown_key_ids(
     task: ControllerTask[protocol.Options],
-    survey: Survey,
     named_key_ids: set[str],
     given_certificates: list[KnownCertificate],
     searches: Mapping[str, HostSurvey],
@@ -427,7 +482,7 @@ def _find_unknown_key_ids(
 
     These match nothing in the central archive, in the hosts' search results or in the given certificate.
     """
-    unknown = known_keys.find_unknown(task.vault, survey.archives, named_key_ids)
+    unknown = known_keys.find_unknown(task.vault, named_key_ids)
     unknown -= {certificate.key_id for certificate in given_certificates}
     for search in searches.values():
         unknown -= {key.key_id for key in search.keys}
@@ -454,12 +509,16 @@ def _ban_keys(task: ControllerTask[protocol.Options], key_ids: set[str], host_ke
 
 
 def _record_revocations(
-    task: ControllerTask[protocol.Options], survey: Survey, key_ids: set[str], copies: FleetCopies
+    task: ControllerTask[protocol.Options],
+    history: HistoryIndex,
+    survey: Survey,
+    key_ids: set[str],
+    copies: FleetCopies,
 ) -> revocations.RevocationStatus:
     """Record the certificates that the options report as revoked; return the stolen keys' certificates by status.
 
     The status is whether a certificate is revoked or still to be revoked. Revocation is postponed while the key is in
-    use, except with the option ``revoke_first`` or in check mode. ``survey`` describes all archived keys, and
+    use, except with the option ``revoke_first`` or in check mode. ``survey`` describes their archives, and
     ``copies`` has the stolen keys on each host. What a stolen CA key has certified counts as revoked at once.
     """
     params = task.params
@@ -468,7 +527,8 @@ def _record_revocations(
         keys_in_use = {key.key_id for key in stolen_copies.list_in_use(copies)}
 
     certificates = revocations.read_certificates(task.vault, survey, key_ids, ())
-    ca_notes.record_stolen(task.vault, key_ids, [certificate.der for certificate in certificates])
+    encoded = [certificate.der for certificate in certificates]
+    ca_notes.record_stolen(task.vault, key_ids, encoded, history.list_ca_certificates)
     status = revocations.group_by_status(
         task.vault, certificates, params["revoked"], params["revoked_by_hand"], keys_in_use
     )
@@ -506,15 +566,14 @@ def _list_remaining_steps(
     unknown: set[str],
     copies: FleetCopies,
 ) -> list[str]:
-    """Return the instructions that the operator must still follow after a key compromise, apart from revocations.
+    """Return the instructions that the operator must still follow for hosts and recovery agents.
 
     ``key_ids`` are the stolen keys, ``unknown`` the given key IDs that match no key, and ``copies`` the stolen keys on
     each host.
     """
-    steps = list(compromise_steps.list_for_key_ids(unknown, _list_undecided_keys(task, survey, key_ids)))
     awaited = _read_awaited_requests(task, copies)
     left_out = _find_left_out(task, copies)
-    steps += compromise_steps.list_for_hosts(copies, left_out, _find_only_copies(survey, copies), awaited)
+    steps = list(compromise_steps.list_for_hosts(copies, left_out, _find_only_copies(survey, copies), awaited))
     steps += compromise_steps.list_for_approvals(awaited)
     failed = [name for name in _read_failures(task, copies) if name not in awaited]
     steps += compromise_steps.list_for_failures(failed)
@@ -570,6 +629,7 @@ def _write_report(
     task: ControllerTask[protocol.Options],
     survey: Survey,
     key_ids: set[str],
+    undecided: list[str],
     searches: Mapping[str, HostSurvey],
     copies: FleetCopies,
     revoked: revocations.RevocationStatus,
@@ -596,7 +656,6 @@ def _write_report(
         else:
             replaced.append(description)
 
-    undecided = _list_undecided_keys(task, survey, key_ids)
     old_hsm_keys = _describe_old_hsm_keys(task, searches, undecided)
     failures = [f"{name}: {failure}" for name, failure in failure_by_host.items()]
     left_out = _find_left_out(task, copies)

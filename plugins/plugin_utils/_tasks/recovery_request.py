@@ -130,7 +130,8 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     warnings += _warn_of_unlisted_keys(task, items, disk_keys, reply.relay["user"])
     warnings += disk_requests.list_doubts(task.vault, disk_keys)
     warnings += known_heads.list_warnings(task.vault)
-    warnings += alarms.list_warnings(alarms.read_with_log(task.vault, key_ids, activity.read_events))
+    alarm_reasons = alarms.read_with_log(task.vault, key_ids, activity.read_events)
+    warnings += alarms.list_warnings(alarm_reasons)
     warnings += describe_problems(archived.revisions[key_id] for key_id in key_ids)
     result = {
         **reply.raw,
@@ -139,16 +140,18 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
         "warnings": [*reply.warnings, *layer_warnings, *warnings],
     }
     if task.check_mode:
-        return _write_letters(task, result)
+        return _write_letters(task, result, alarm_reasons)
 
     stored_requests.require_eligible_requester(task.vault, canonical.decode_base64(reply.relay["envelope"]), host_state)
     if disk_keys:
         _note_disk_request(task.vault, disk_keys, reply.relay["envelope"])
-    result = _store_request(task, key_ids, reply.relay["envelope"], result, violations)
-    return _write_letters(task, result)
+    result = _store_request(task, key_ids, reply.relay["envelope"], result, violations, alarm_reasons)
+    return _write_letters(task, result, alarm_reasons)
 
 
-def _write_letters(task: ControllerTask[protocol.Options], result: TaskResult) -> TaskResult:
+def _write_letters(
+    task: ControllerTask[protocol.Options], result: TaskResult, alarm_reasons: Mapping[str, str]
+) -> TaskResult:
     """Write the letters of a stored request if the task asks for them, and return the updated task result."""
     request_id = cast(protocol.ReturnValues, result)["request_id"]
     if not task.params["letters"] or task.params["agent_files"] or not request_id:
@@ -156,7 +159,8 @@ def _write_letters(task: ControllerTask[protocol.Options], result: TaskResult) -
     if task.check_mode and not task.vault.exists([paths.recovery_request(request_id)]):
         return {**result, "changed": True}
 
-    dispatch = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], task.check_mode).write()
+    letters = RequestLetters.open(task.vault, request_id, task.params["letters_dir"], task.check_mode)
+    dispatch = letters.write(alarm_reasons)
     changed = result["changed"] or dispatch.changed
     return add_warnings({**result, "changed": changed, "letter_lines": dispatch.lines}, dispatch.warnings)
 
@@ -373,6 +377,7 @@ def _store_request(
     envelope: str,
     result: TaskResult,
     violations: Mapping[str, Sequence[str]],
+    alarm_reasons: Mapping[str, str],
 ) -> TaskResult:
     """Log and store a host's request to recover archived keys, if it is new; return the updated task result.
 
@@ -393,5 +398,5 @@ def _store_request(
     directory = task.params["agent_files"]
     if not directory:
         return result
-    agent_files = request_files.write_requests(task.vault, request_id, key_ids, directory)
+    agent_files = request_files.write_requests(task.vault, request_id, key_ids, directory, alarm_reasons)
     return {**result, **agent_files}

@@ -159,14 +159,14 @@ def _build_certificate_path(key_id: str, host: str, digest: str) -> str:
 
 def read_certificate(vault: Vault, key_id: str, host: str, digest: str) -> KnownCertificate | None:
     """Return a host's stored certificate with this digest, if there is one, without listing the vault."""
-    return next(_read_certificate_notes(vault, [_build_certificate_path(key_id, host, digest)]), None)
+    return next(read_certificate_notes(vault, [_build_certificate_path(key_id, host, digest)]), None)
 
 
 def read_certificates(vault: Vault, key_ids: Collection[str], host: str | None = None) -> list[KnownCertificate]:
     """Return the stored certificates of these keys, and all certificates that were ever observed on ``host``."""
     note_paths = _find_paths(vault, paths.KNOWN_CERTIFICATES, key_ids, host)
     certificates = []
-    for certificate in _read_certificate_notes(vault, note_paths):
+    for certificate in read_certificate_notes(vault, note_paths):
         if certificate.key_id in key_ids or certificate.host == host:
             certificates.append(certificate)
     return certificates
@@ -177,7 +177,7 @@ def read_other_certificates(vault: Vault, key_ids: Collection[str], digests: Ite
     digest_parts = {digest[:_KEY_DIGITS] for digest in digests}
     all_paths = _find_paths(vault, paths.KNOWN_CERTIFICATES, key_ids, None)
     note_paths = [path for path in all_paths if path[-_KEY_DIGITS:] not in digest_parts]
-    return [certificate for certificate in _read_certificate_notes(vault, note_paths) if certificate.key_id in key_ids]
+    return [certificate for certificate in read_certificate_notes(vault, note_paths) if certificate.key_id in key_ids]
 
 
 class CertificateIndex:
@@ -201,7 +201,7 @@ class CertificateIndex:
         """Return the certificates that were ever observed on each host."""
         certificates: dict[str, list[KnownCertificate]] = {host: [] for host in hosts}
         note_paths = [path for host in certificates for path in self._paths_by_host_part.get(_hash_host(host), ())]
-        for certificate in _read_certificate_notes(self._vault, note_paths):
+        for certificate in read_certificate_notes(self._vault, note_paths):
             if certificate.host in certificates:
                 certificates[certificate.host].append(certificate)
         return certificates
@@ -212,7 +212,7 @@ class CertificateIndex:
         unread = {part: list(self._paths_by_host_part[part]) for part in other_parts}
         names = set()
         while note_paths := [remaining.pop() for remaining in unread.values() if remaining]:
-            for certificate in _read_certificate_notes(self._vault, note_paths):
+            for certificate in read_certificate_notes(self._vault, note_paths):
                 if unread.pop(_hash_host(certificate.host), None) is not None:
                     names.add(certificate.host)
         return names
@@ -220,10 +220,11 @@ class CertificateIndex:
 
 def iterate_certificates(vault: Vault, skipped: Iterable[str] = ()) -> Iterator[KnownCertificate]:
     """Yield every stored certificate, once for each host on which it was observed, except the ``skipped`` keys'."""
-    return _read_certificate_notes(vault, notes.walk_key_paths(vault, paths.KNOWN_CERTIFICATES, skipped))
+    return read_certificate_notes(vault, notes.walk_key_paths(vault, paths.KNOWN_CERTIFICATES, skipped))
 
 
-def _read_certificate_notes(vault: Vault, note_paths: Iterable[str]) -> Iterator[KnownCertificate]:
+def read_certificate_notes(vault: Vault, note_paths: Iterable[str]) -> Iterator[KnownCertificate]:
+    """Yield the certificate of each valid note at these paths."""
     for note in notes.read(vault, note_paths, _CERTIFICATE_FORMAT, ("host", "certificate")):
         certificate = _decode_certificate(note["host"], note["certificate"])
         if certificate:
@@ -279,7 +280,7 @@ def read_certificates_by_digest(vault: Vault, digests: Collection[str]) -> list[
     all_paths = paging.walk_paths(vault, paths.KNOWN_CERTIFICATES)
     note_paths = (path for path in all_paths if path[-_KEY_DIGITS:] in digest_parts)
     certificates = set()
-    for certificate in _read_certificate_notes(vault, note_paths):
+    for certificate in read_certificate_notes(vault, note_paths):
         if canonical.hash_bytes(certificate.der) in digests:
             certificates.add(certificate.der)
     return sorted(certificates)

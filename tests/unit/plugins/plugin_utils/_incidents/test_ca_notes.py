@@ -28,6 +28,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     reported_revocations,
     revoked_cas,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.history_index import HistoryIndex
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
 
@@ -66,7 +67,7 @@ def observe(vault, certificate):
 def ban(vault, certificate):
     key_id = identity.key_id_of_certificate(certificate)
     bans.add(vault, {key_id: ""}, "stolen")
-    ca_notes.record_stolen(vault, [key_id], [certificate])
+    ca_notes.record_stolen(vault, [key_id], [certificate], HistoryIndex(vault).list_ca_certificates)
 
 
 def revoke(vault, certificate, reason="cessationOfOperation"):

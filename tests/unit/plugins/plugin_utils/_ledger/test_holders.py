@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     key_notes,
     token_users,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.history_index import HistoryIndex
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.key_evidence import KeyEvidence
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log
 from ansible_collections.keyops.lifecycle.tests.unit.plugins.plugin_utils.memory_vault import CountingVault
@@ -94,8 +95,8 @@ def test_a_claim_keeps_a_key_but_proves_nothing(vault: CountingVault) -> None:
     evidence = KeyEvidence(vault, [key_id])
 
     assert find_users(vault, key_id) == {"web1", "web2"}
-    assert holders.select_proven(evidence, "web1") == proven_keys.list_proven(vault, {}, "web1") == {key_id}
-    assert holders.select_proven(evidence, "web2") == proven_keys.list_proven(vault, {}, "web2") == set()
+    assert holders.select_proven(evidence, "web1") == HistoryIndex(vault).list_proven("web1") == {key_id}
+    assert holders.select_proven(evidence, "web2") == HistoryIndex(vault).list_proven("web2") == set()
     assert proven_keys.select_unknown_hosts(vault, {}, ["web1", "web2", "web3"]) == ["web3"]
 
 

@@ -33,6 +33,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries i
     key_notes,
     reported_revocations,
 )
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.history_index import HistoryIndex
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, known_heads
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 
@@ -185,7 +186,7 @@ def test_the_certificates_of_a_stolen_ca_count_as_revoked_again(site, copy, tmp_
     with editing(copy) as vault:
         if is_banned:
             bans.add(vault, {key_id: ""}, "stolen")
-            ca_notes.record_stolen(vault, [key_id], [root])
+            ca_notes.record_stolen(vault, [key_id], [root], HistoryIndex(vault).list_ca_certificates)
         else:
             ca_notes.record_reported(vault, [root], [canonical.hash_bytes(root)], "keyCompromise")
     merge(site, copy, accept_rollback="disk failure")

@@ -10,6 +10,7 @@ import contextlib
 import getpass
 import json
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from agents import company
@@ -17,11 +18,13 @@ from agents.post import Post
 from luks import archived_disks
 from plays import story
 
-from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import spoken_code
+from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import paths, spoken_code
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.event_statement import Event
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import policy_notes
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import alarms
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, policy_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import paging
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
 
 ON_TOKEN = {"all_usages": {"protection": ["token"]}}
 VIOLATION = "the key is stored in a file (rule all_usages.protection: allows token)"
@@ -90,6 +93,32 @@ def test_letter_shows_the_rule_in_the_first_format(loss: Loss) -> None:
     assert not any(row["new"] for row in post.run()["results"])
     answered = post.answer(row["files"])
     assert answered.exit_code == 0 and VIOLATION in " ".join(answered.output.split())
+
+
+@pytest.mark.parametrize(("has_marker", "passes"), [(False, 1), (True, 0)])
+def test_request_with_letters_reads_the_log_at_most_once(loss: Loss, has_marker: bool, passes: int) -> None:
+    with open_vault({"backend": "sqlite", "path": str(loss.firm.path)}) as vault:
+        for _number in range(40):
+            event_log.append(vault, action="archive", outcome="success", actor="ops", host="other")
+        if has_marker:
+            alarms.add_logged(vault, {})
+    with mock.patch.object(SqliteVault, "_read", autospec=True, side_effect=SqliteVault._read) as read:
+        result = loss.request(ON_TOKEN, letters=True)
+    assert sum(paths.event(11) in call.args[1] for call in read.call_args_list) == passes
+    letter = result["letter_lines"][0].partition(": ")[2]
+    assert VIOLATION in Path(letter).read_text()
+    assert not loss.request(None, letters=True)["changed"]  # the note comes from the event, as for the playbook agents
+
+
+def test_note_is_read_from_all_events_of_a_request(loss: Loss, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(event_log, "KEYS_PER_EVENT", 1)
+    keys = {"1" * 64: policy_notes.append("", [VIOLATION]), "2" * 64: ""}
+    common = {"action": "request", "outcome": "success", "actor": "ops", "host": "mail1"}
+    with open_vault({"backend": "sqlite", "path": str(loss.firm.path)}) as vault:
+        for request_id in ("a" * 64, "b" * 64):
+            event_log.append(vault, keys=keys.items(), detail=f"request {request_id}: lost", **common)
+        assert policy_notes.read_summary(vault, "a" * 64, keys) == VIOLATION
+        assert policy_notes.read_summary(vault, "c" * 64, keys) == ""
 
 
 @pytest.mark.parametrize("check_mode", [False, True])
