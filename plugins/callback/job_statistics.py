@@ -103,7 +103,7 @@ class CallbackModule(CallbackBase):
 
     def v2_runner_on_skipped(self, result: Any) -> None:
         """Record that the run no longer waits for a host."""
-        self._progress.awaited.discard(get_callback_host(result))
+        self._progress.awaited.pop(get_callback_host(result), None)
 
     def v2_runner_on_ok(self, result: Any) -> None:
         """Add the result of a task that succeeded on a host to the statistics."""

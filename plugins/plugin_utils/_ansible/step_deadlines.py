@@ -69,8 +69,8 @@ def is_silent(host: str, variables: Mapping[str, Any]) -> bool:
 def explain_silence(seconds: int) -> str:
     """Return why a host counts as unreachable, with the remedy."""
     return (
-        f"{SILENCE} within {seconds} seconds, and may still be running. Look for a process that hangs on "
-        f"the host, and run again. If the host is only slow, raise {STEP_TIMEOUT}"
+        f"{SILENCE} within {seconds} seconds, and may still be running. "
+        f"Check the host for a hung process, or raise {STEP_TIMEOUT}"
     )
 
 

@@ -9,6 +9,7 @@ Only host names and error classes are kept, and no message.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -30,7 +31,7 @@ class HostProgress:
     Attributes:
         causes: By host, why its last task that failed did so: ``unreachable``, ``silent`` if it has missed a deadline,
             an error class, or ``other``.
-        awaited: The hosts with a task that has started, and has no result yet.
+        awaited: The hosts with a task that has no result yet, each with its start on the monotonic clock.
         planned: The hosts of all batches of a rotation.
         in_batch: Those of them whose batch is running.
         finished: Those of them whose batch has ended.
@@ -38,7 +39,7 @@ class HostProgress:
     """
 
     causes: dict[str, str] = field(default_factory=dict)
-    awaited: set[str] = field(default_factory=set)
+    awaited: dict[str, float] = field(default_factory=dict)
     planned: list[str] = field(default_factory=list)
     in_batch: set[str] = field(default_factory=set)
     finished: set[str] = field(default_factory=set)
@@ -46,13 +47,13 @@ class HostProgress:
 
     def start_task(self, host: str, action: str) -> None:
         """Record that Ansible has started a task for a host."""
-        self.awaited.add(host)
+        self.awaited[host] = time.monotonic()
         if action == _ROTATE:
             self.in_batch.add(host)
 
     def end_task(self, host: str, action: str, result: Mapping[str, Any]) -> None:
         """Record a task's result."""
-        self.awaited.discard(host)
+        self.awaited.pop(host, None)
         if action == _PLAN:
             self.planned += result.get("hosts", ())
         elif action == _END_BATCH and result.get("is_too_late"):
@@ -73,9 +74,10 @@ class HostProgress:
     def dump(self) -> dict[str, object]:
         """Return the members for the statistics file."""
         planned = dict.fromkeys(self.planned)
+        now = time.monotonic()
         return {
             "causes": self.causes,
-            "awaited_hosts": sorted(self.awaited),
+            "awaited_seconds": {host: int(now - start) for host, start in sorted(self.awaited.items())},
             "visited_hosts": [host for host in planned if host in self.finished],
             "unvisited_hosts": [host for host in planned if host not in self.finished],
             "is_out_of_time": self.is_out_of_time,

@@ -142,9 +142,14 @@ def test_the_history_has_the_order_for_the_next_run(job: ScheduledJob) -> None:
     days = {"a": 20, "b": 60, "c": 5}
     rotation = {host: {"/a": key("unchanged", int(time.time()) + days[host] * 86400)} for host in days}
     run(job, 0, visited_hosts=["a", "gone", "b", "c"], rotation=rotation)
-    run(job, 2, visited_hosts=["a"], unvisited_hosts=["new", "c", "b"], awaited_hosts=["b"])
+    run(job, 2, visited_hosts=["a"], unvisited_hosts=["new", "c", "b"], awaited_seconds={"b": 0, "c": 15})
 
     history = json.loads(job.read("state/job/history.json"))
-    assert history == {"urgent": ["c", "a"], "visited": ["b", "c", "a"], "silent": ["b"]}
-    assert job.read("hosts") == "b"
+    assert history == {"urgent": ["a"], "visited": ["b", "a", "c"], "silent": ["c"], "stalled": ["c"]}
+    assert job.read("hosts") == "b\nc"
     assert 'keyops_job_hosts_unreachable{name="job"} 1\n' in job.read("metrics/keyops_job.prom")
+
+    run(job, 2, visited_hosts=["new", "b"], unvisited_hosts=["a", "c"])
+    assert json.loads(job.read("state/job/history.json"))["urgent"] == ["a"]
+    run(job, 2, visited_hosts=["a", "c"], unvisited_hosts=["new", "b"])
+    assert json.loads(job.read("state/job/history.json"))["urgent"] == ["c", "a"]

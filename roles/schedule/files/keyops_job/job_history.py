@@ -14,11 +14,11 @@ import time
 from typing import TextIO
 
 from job_files import Job, Problem, is_name_list, read_json, write_atomically, write_log_line
-from job_keys import UNANSWERED_CAUSES, ExpiryTimes, read_causes
+from job_keys import ExpiryTimes, list_stalled_hosts, read_causes
 
 #: By default, no certificate is due earlier before its expiry.
 URGENT_SECONDS = 30 * 86400
-_MEMBERS = ("urgent", "visited", "silent")
+_MEMBERS = ("urgent", "visited", "silent", "stalled")
 
 
 def discard_damaged_history(job: Job, log: TextIO) -> None:
@@ -36,21 +36,33 @@ def discard_damaged_history(job: Job, log: TextIO) -> None:
 
 def update_history(job: Job, statistics: dict, expiry_times: ExpiryTimes, log: TextIO) -> None:
     """Record which hosts have had their turn, which are urgent, and which did not answer."""
-    visited = statistics.get("visited_hosts", [])
-    unvisited = set(statistics.get("unvisited_hosts", ()))
-    if not visited and not unvisited:  # the run has planned no batches
+    if not statistics.get("visited_hosts") and not statistics.get("unvisited_hosts"):  # the run had no batches
         return
-
     try:
-        earlier = read_json(job.history_file, "the file")["visited"] if job.history_file.exists() else []
-        history = {
-            "urgent": list_urgent_hosts(expiry_times),
-            "visited": [host for host in earlier if host in unvisited] + visited,
-            "silent": [host for host, cause in read_causes(statistics).items() if cause in UNANSWERED_CAUSES],
-        }
+        earlier = read_json(job.history_file, "the file") if job.history_file.exists() else {}
+        history = build_history(earlier, statistics, list_stalled_hosts(job, statistics), expiry_times)
         write_atomically(job.history_file, json.dumps(history))
     except (OSError, Problem) as error:
         write_log_line(log, f"the order of the hosts cannot be kept for the next run: {error}")
+
+
+def build_history(
+    earlier: dict[str, list[str]], statistics: dict, newly_stalled: list[str], expiry_times: ExpiryTimes
+) -> dict[str, list[str]]:
+    """Return the history after a run.
+
+    A host that has stalled a run has had its turn, and is not urgent until its next one, since it may end that run too.
+    """
+    unvisited = set(statistics.get("unvisited_hosts", ())).difference(newly_stalled)
+    visited_earlier = [host for host in earlier.get("visited", ()) if host in unvisited]
+    stalled = [host for host in earlier.get("stalled", ()) if host in unvisited] + newly_stalled
+    unreachable = [host for host, cause in read_causes(statistics).items() if cause in ("silent", "unreachable")]
+    return {
+        "urgent": [host for host in list_urgent_hosts(expiry_times) if host not in stalled],
+        "visited": [*visited_earlier, *statistics.get("visited_hosts", ()), *newly_stalled],
+        "silent": unreachable + newly_stalled,
+        "stalled": stalled,
+    }
 
 
 def list_urgent_hosts(expiry_times: ExpiryTimes) -> list[str]:

@@ -25,6 +25,8 @@ CausesByLine = dict[str, str]
 
 #: The causes for a host that the run was waiting for at its end, that has missed a deadline, or that is down.
 UNANSWERED_CAUSES = ("awaited", "silent", "unreachable")
+#: The share of the time limit after which a task without a deadline, such as the user's own, counts as stalled.
+STALLED_SHARE = 0.1
 #: The outcomes that are always counted. ``due`` occurs only in check mode.
 OUTCOMES = ("rotated", "renewed", "waiting", "failed", "unchanged")
 #: The limits of a list for the failure hook. Linux starts no program with a variable of more than 128 KiB.
@@ -87,9 +89,15 @@ def read_causes(statistics: dict) -> dict[str, str]:
     known = statistics.get("causes", {})
     failed = {*statistics.get("failed_hosts", ()), *statistics.get("failed_keys", ())}
     causes = {host: known.get(host, "other") for host in sorted(failed)}
-    for host in statistics.get("awaited_hosts", ()):
+    for host in statistics.get("awaited_seconds", ()):
         causes.setdefault(host, "awaited")
     return causes
+
+
+def list_stalled_hosts(job: Job, statistics: dict) -> list[str]:
+    """Return the hosts for which a terminated run had waited long. The other awaited hosts were merely at work."""
+    limit = job.options["timeout"] * STALLED_SHARE
+    return [host for host, seconds in statistics.get("awaited_seconds", {}).items() if seconds >= limit]
 
 
 def list_failed_hosts(statistics: dict) -> CausesByLine:
@@ -151,7 +159,7 @@ def log_hosts(statistics: dict, log: TextIO) -> None:
     """Log the hosts that have failed, and those that the run has not finished."""
     lists = {
         "failed hosts": [host for host, cause in read_causes(statistics).items() if cause != "awaited"],
-        "hosts that had not answered when the run ended": statistics.get("awaited_hosts"),
+        "hosts that had not answered when the run ended": statistics.get("awaited_seconds"),
         "hosts that are left to the next run": statistics.get("unvisited_hosts"),
     }
     for title, hosts in lists.items():

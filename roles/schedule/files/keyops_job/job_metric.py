@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 from job_files import Job
-from job_keys import ExpiryTimes, count_keys, count_people, escape_name, read_causes
+from job_keys import ExpiryTimes, count_keys, count_people, escape_name, list_stalled_hosts
 
 #: The name, type and help text of each metric.
 METRICS = (
@@ -101,9 +101,9 @@ def collect_values(job: Job, state: dict, run_metrics: dict, statistics: dict) -
         for name, count in counts.items():
             values[f"{group}_{name}"] = int(count)
 
-    awaited = [host for host, cause in read_causes(statistics).items() if cause == "awaited"]
-    if awaited:
-        values["hosts_unreachable"] = values.get("hosts_unreachable", 0) + len(awaited)
+    stalled = list_stalled_hosts(job, statistics)
+    if stalled:
+        values["hosts_unreachable"] = values.get("hosts_unreachable", 0) + len(stalled)
 
     verification = statistics.get("log")
     if verification:

@@ -176,3 +176,15 @@ def test_a_routine_counts_as_its_main_module() -> None:
     assert name_counted_module("keyops.lifecycle._rotate") == ROTATE
     assert name_counted_module("keyops.lifecycle._people") == PEOPLE
     assert name_counted_module("other.collection._rotate") != ROTATE
+
+
+def test_a_rotation_that_does_not_end_has_failed() -> None:
+    rows = [{"key": "/due", "state": "due"}, {"key": "/idle", "state": "current"}]
+    result = {"results": rows, "outcomes": {}, "expires": {"/due": None, "/idle": None}}
+    statistics = Statistics()
+    statistics.take_keys("web", ROTATE, {**result, "progress": {"requests": {"resumes": True}}}, False)
+    statistics.take_keys("web", ROTATE, {"unreachable": True}, False)
+    assert statistics.failed_keys == {"web": ["/due"]}
+
+    statistics.take_keys("web", ROTATE, {**result, "outcomes": {"/due": {"outcome": "rotated"}}}, False)
+    assert statistics.failed_keys == {}

@@ -29,7 +29,7 @@ def test_a_batch_that_is_cut_off_has_not_had_its_turn():
     dumped = progress.dump()
     assert dumped["visited_hosts"] == ["done"]
     assert dumped["unvisited_hosts"] == ["answered", "hung", "late"]
-    assert dumped["awaited_hosts"] == ["hung"]
+    assert list(dumped["awaited_seconds"]) == ["hung"]
 
 
 @pytest.mark.parametrize(
