@@ -148,7 +148,7 @@ class ImportIncomplete(HostError):
 
 
 class AnsibleNotKnown(HostError):
-    """Host results cannot be filtered with this version of ansible-core, so they are not used."""
+    """This version of ansible-core would write a module to the host's disk, or use a host's result unfiltered."""
 
 
 class ServiceError(HostError):

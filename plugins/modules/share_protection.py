@@ -14,6 +14,7 @@ version_added: 1.0.0
 description:
   - The shares of agents with a O(recovery_groups[].agents[].post_quantum_certificate) get the layer when a key is
     archived. This module adds it to the shares of keys that were archived earlier. No host or agent is involved.
+  - The layer protects ML-KEM keys and disk keys. A quantum computer needs no share to break an RSA, EC or X25519 key.
   - An interrupted run resumes where it stopped.
   - The unprotected shares remain until the agents decide to destroy them. Request that decision with
     M(keyops.lifecycle.decision_request) and the purpose V(protect).

@@ -16,6 +16,7 @@
   it to start that process.
 - The connection's ``_shell.tmpdir`` is what Ansible removes from the host after a task; a silent host has it reset.
 - ``_is_pipelining_enabled`` decides whether the module is piped to the host or written to a file there.
+  ``_transfer_data`` would write that file, and refuses in case a release stops asking.
 - ``finalize_task_arg`` evaluates an option. Since ansible-core 2.19, an error there is printed three times, with the
   role's source code. An error from one of our filters or lookups is therefore converted to an ordinary task failure.
 - Strategies read an action's ``BYPASS_HOST_LOOP`` in the main process, before they fork the worker for a host. That is
@@ -53,7 +54,7 @@ import subprocess
 import traceback
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, NoReturn
 
 from ansible import constants as C
 from ansible import context, release
@@ -528,6 +529,13 @@ class ModuleRunner(ActionBase):
     def _is_pipelining_enabled(self, module_style: str, wrap_async: bool = False) -> bool:
         """Force pipelining for Python modules, whatever the user has configured."""
         return module_style == "new"
+
+    def _transfer_data(self, *args: Any, **kwargs: Any) -> NoReturn:
+        """Refuse to write a module or its options to a file, on the controller and on the host."""
+        raise AnsibleNotKnown(
+            "this ansible-core release would write the module with its passphrases to the host's disk, so it was not "
+            "sent; install a supported release (docs/reference/supported.md)"
+        )
 
 
 def _supports_process(connection: Any) -> bool:

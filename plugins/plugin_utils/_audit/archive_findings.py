@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from ...module_utils._algorithms import is_kem
+from ...module_utils._disks.locations import is_disk
 from ...module_utils._formats import periods, times
 from ...module_utils._formats.record import Record
 from .._membership.roster import read_not_after
@@ -114,6 +115,9 @@ def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | 
             f"{len(exposed)} of {len(vault.records)} archived keys could be decrypted with the shares in this vault "
             f"if RSA and ECDH were broken, such as {examples}"
         )
+        classical_count = sum(not _can_layer_protect(revision) for revision in exposed)
+        if classical_count:
+            detail += f". Even with the layer, {classical_count} of them could be computed from their public keys"
         yield Finding(
             finding_kinds.OPEN_TO_QUANTUM_COMPUTERS,
             location=f"recovery group {group_name}",
@@ -121,6 +125,11 @@ def find_keys_without_post_quantum_layer(vault: ObservedVault, policy: Policy | 
             subject=group_name,
             severity="high" if is_urgent else severity,
         )
+
+
+def _can_layer_protect(revision: Record) -> bool:
+    """Return whether a quantum computer cannot derive the archived secret from the public key in its record."""
+    return is_kem(revision.algorithm) or is_disk(revision.place)
 
 
 def find_outdated_deposits(vault: ObservedVault) -> Iterator[Finding]:

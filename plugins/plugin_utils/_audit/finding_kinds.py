@@ -335,10 +335,11 @@ OPEN_TO_QUANTUM_COMPUTERS = Kind(
     id="KL036",
     slug="open-to-quantum-computers",
     severity="info",
-    title="Archived keys protected only by RSA or ECDH",
+    title="Archived keys whose shares lack the post-quantum layer",
     remedy=(
         "Have the agents generate post-quantum keys (keyops-agent enrol). Then run the playbook agents until it has "
-        "added the layer, and the shares without it are destroyed."
+        "added the layer, and the shares without it are destroyed. The layer protects only ML-KEM keys and disk keys, "
+        "so also replace RSA, EC and X25519 keys (docs/how-to/post-quantum.md)."
     ),
 )
 GROUP_UNPROVEN = Kind(

@@ -2,7 +2,9 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Determine which archived keys stay safe if RSA and ECDH are broken: those whose shares have the post-quantum layer.
+"""Determine the archived keys whose shares stay safe if RSA and ECDH are broken: those with the post-quantum layer.
+
+That protects an ML-KEM key or a disk key. Any other key could then be computed from the public key in its record.
 
 A share that is stored without that layer is called *exposed* here, although it is still encrypted with RSA or ECDH.
 

@@ -17,6 +17,7 @@ from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit.fleet_fact
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._policy.policy_loading import load_policy
 
 KEY = "1" * 64
+DISK = "luks:0f0e0d0c-0b0a-4908-8706-050403020100"
 NOW = times.parse("2036-06-01T00:00:00Z")
 
 
@@ -68,3 +69,15 @@ def test_an_ml_kem_key_without_the_layer_is_serious_without_a_policy(unlayered):
 @pytest.mark.parametrize("other", [{"live": [KEY]}, {"incomplete": [(KEY, 1)]}], ids=["still in use", "destroyed"])
 def test_what_is_not(other):
     assert find("2016-01-01T00:00:00Z", **other) == []
+
+
+@pytest.mark.parametrize(
+    ("algorithm", "location", "is_breakable"),
+    [("rsa-3072", "/k", True), ("x25519", "/k", True), ("x25519", DISK, False), ("ml-kem-768", "/k", False)],
+)
+def test_the_finding_counts_the_keys_that_no_layer_protects(algorithm, location, is_breakable):
+    group = RecordedGroup("office", 2, "0" * 32, ())
+    record = Record(KEY, 1, "alice", "key_transport", algorithm, b"", "mail1", location, "", groups=(group,))
+    vault = ObservedVault(records={KEY: (record,)}, unlayered={KEY: "office"})
+    (finding,) = archive_findings.find_keys_without_post_quantum_layer(vault, None)
+    assert ("Even with the layer, 1 of them" in finding.detail) == is_breakable
