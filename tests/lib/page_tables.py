@@ -34,6 +34,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._usage import eli
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._audit import finding_kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._declaration import declared_keys
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._items import key_schema
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import kinds
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import readme
 
 #: A step in the docstring of eligibility.py: number, class, and text with its indented lines.
@@ -68,6 +69,17 @@ def render_findings() -> str:
     """Return the table of the kinds of audit finding."""
     rows = ([kind.id, f"`{kind.slug}`", kind.severity, kind.title] for kind in finding_kinds.KINDS)
     return _render_table(["ID", "slug", "severity", "what"], rows)
+
+
+def render_risks() -> str:
+    """Return the table of what wrong objects can cause. Kinds with the same risk and writers share a row."""
+    groups: dict[tuple[str, str, str], list[str]] = {}
+    for kind in kinds.KINDS:
+        writers = ", ".join(sorted(kind.writers))
+        path = re.sub("(<[^>]*>)+", "*", kind.path)
+        groups.setdefault((writers, kind.risk.effect, kind.risk.limit), []).append(f"`{path}`")
+    rows = ([", ".join(paths), *cells] for cells, paths in groups.items())
+    return _render_table(["objects", "writers", "a wrong one can cause", "limit"], rows)
 
 
 def render_errors() -> str:
@@ -220,6 +232,7 @@ ROLES = sorted(path.parents[1].name for path in CHECKOUT.glob("roles/*/meta/argu
 TABLES: dict[tuple[str, str], Callable[[], str]] = {
     ("docs/reference/usage.md", "refusals"): render_refusals,
     ("docs/reference/audit.md", "findings"): render_findings,
+    ("docs/threat-model.md", "risks"): render_risks,
     ("docs/reference/errors.md", "errors"): render_errors,
     ("docs/reference/policy.md", "checks"): render_policy_checks,
     **{("docs/reference/keys.md", topic): partial(render_key_options, topic) for topic in _KEY_TOPICS},

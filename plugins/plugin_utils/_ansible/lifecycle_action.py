@@ -68,6 +68,7 @@ from . import (
     id_file,
     ignored_variables,
     key_lists,
+    log_signers,
     named_hosts,
     role_drift,
     run_heads,
@@ -87,6 +88,7 @@ from .guards import Guards
 from .host_reply import AnyHostReply, HostFailed, HostReply, KeysFailed, SendStep, add_warnings
 from .host_vaults import SELECTOR, HostVaults
 from .module_calls import IS_COMPLETE
+from .variable_scope import VariableScope
 
 if TYPE_CHECKING:
     from .._items.declarations import Declaration
@@ -325,6 +327,14 @@ class LifecycleAction(ModuleRunner):
         if guard and new_path:
             guard.require_no_receipts(new_path)
         vaults = {name: self._open_named_vault(open_vaults, name, options) for name, options in vault_options.items()}
+
+        def is_authentic(event: bytes) -> bool:
+            scope = VariableScope(self._templar, self._variables)
+            return log_signers.is_authentic(scope, signing_key, self._warn, event)
+
+        for vault in vaults.values():
+            if isinstance(vault, Vault):
+                vault.evidence.is_authentic = is_authentic
         if new_path:
             self._option_warnings = [
                 *self._option_warnings,

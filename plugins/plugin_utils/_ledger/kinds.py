@@ -15,6 +15,8 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from functools import cached_property
 
+from . import risks
+
 #: The placeholders in a kind's path. ``<number>`` is part of a single object's name.
 _PLACEHOLDERS = {
     "<id>": "[0-9a-f]{64}",
@@ -82,6 +84,7 @@ class Kind:
         noun: What messages call it. For an incident, the key, certificate, host or owner follows.
         format: The name of its format, without the version. Empty for DER.
         writers: The duties that a vault server allows to create it.
+        risk: What a wrong one can cause.
         is_signed: Whether it always has a signature that readers can verify.
         from_any_copy: Whether it is merged even from an untrusted copy, because it is verified or harmless.
         is_incident: Whether a merge reports each note in a line of its own.
@@ -94,6 +97,7 @@ class Kind:
     writers: frozenset[str]
     damage: Damage
     merge: Merge
+    risk: risks.Risk
     is_signed: bool = False
     from_any_copy: bool = False
     is_incident: bool = False
@@ -141,11 +145,20 @@ KINDS = (
         _AGENTS,
         Damage.IGNORED,
         Merge.STATEMENT,
+        risks.STATEMENT,
         is_signed=True,
         from_any_copy=True,
     ),
     Kind(
-        "hold", "hold", "holds/<id>/<n>", "keyops-hold", _REQUESTERS, Damage.RESTRICTS, Merge.HOLD, from_any_copy=True
+        "hold",
+        "hold",
+        "holds/<id>/<n>",
+        "keyops-hold",
+        _REQUESTERS,
+        Damage.RESTRICTS,
+        Merge.HOLD,
+        risks.HOLD,
+        from_any_copy=True,
     ),
     Kind(
         "destroyed",
@@ -155,6 +168,7 @@ KINDS = (
         _DESTROYERS,
         Damage.RESTRICTS,
         Merge.DESTRUCTION,
+        risks.DESTRUCTION,
         from_any_copy=True,
     ),
     Kind(
@@ -165,6 +179,7 @@ KINDS = (
         _DESTROYERS,
         Damage.RESTRICTS,
         Merge.RETIREMENT,
+        risks.DESTRUCTION,
     ),
     Kind(
         "closed_retirement",
@@ -174,6 +189,7 @@ KINDS = (
         _DESTROYERS,
         Damage.RESTRICTS,
         Merge.ADD,
+        risks.HOLD,
     ),
     Kind(
         "retirement_objection",
@@ -183,6 +199,7 @@ KINDS = (
         _DESTROYERS,
         Damage.RESTRICTS,
         Merge.ADD,
+        risks.HOLD,
     ),
     Kind(
         "signing_key",
@@ -192,6 +209,7 @@ KINDS = (
         _OBSERVERS,
         Damage.RESTRICTS,
         Merge.ADD,
+        risks.FREEZE,
         is_signed=True,
     ),
     Kind(
@@ -202,9 +220,18 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.ADD,
+        risks.CERTIFICATE,
     ),
     Kind(
-        "ban", "ban of key", "freezes/ban/<id>", "keyops-ban", _OBSERVERS, Damage.RESTRICTS, Merge.ADD, is_incident=True
+        "ban",
+        "ban of key",
+        "freezes/ban/<id>",
+        "keyops-ban",
+        _ARCHIVERS,
+        Damage.RESTRICTS,
+        Merge.ADD,
+        risks.BAN,
+        is_incident=True,
     ),
     Kind(
         "freeze",
@@ -214,6 +241,7 @@ KINDS = (
         _OBSERVERS,
         Damage.RESTRICTS,
         Merge.FREEZE,
+        risks.FREEZE,
         is_incident=True,
     ),
     Kind(
@@ -224,6 +252,7 @@ KINDS = (
         _OBSERVERS,
         Damage.RESTRICTS,
         Merge.ADD,
+        risks.FREEZE,
         is_incident=True,
     ),
     Kind(
@@ -234,6 +263,7 @@ KINDS = (
         _OBSERVERS,
         Damage.RESTRICTS,
         Merge.ADD,
+        risks.REVOCATION,
         is_incident=True,
     ),
     Kind(
@@ -244,6 +274,7 @@ KINDS = (
         _OBSERVERS,
         Damage.RESTRICTS,
         Merge.ADD,
+        risks.REPORTED_REVOCATION,
         is_incident=True,
     ),
     Kind(
@@ -254,6 +285,7 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.ADD,
+        risks.REVOKED_CA,
         is_incident=True,
     ),
     Kind(
@@ -264,6 +296,7 @@ KINDS = (
         _OBSERVERS,
         Damage.RESTRICTS,
         Merge.ADD,
+        risks.REVOKED_CA,
         is_incident=True,
     ),
     Kind(
@@ -274,6 +307,7 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.ADD,
+        risks.OWNER,
         is_incident=True,
     ),
     Kind(
@@ -284,6 +318,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.OWNER,
     ),
     Kind(
         "owner_state",
@@ -293,6 +328,7 @@ KINDS = (
         _OBSERVERS,
         Damage.RESTRICTS,
         Merge.OWNER_STATE,
+        risks.OWNER,
         is_incident=True,
     ),
     Kind(
@@ -300,9 +336,10 @@ KINDS = (
         "host",
         "freezes/host/<id>/<n>",
         "keyops-host-state",
-        _OBSERVERS,
+        _MIGRATORS,
         Damage.RESTRICTS,
         Merge.HOST_STATE,
+        risks.HOST_STATE,
         is_incident=True,
     ),
     Kind(
@@ -313,6 +350,7 @@ KINDS = (
         _OBSERVERS,
         Damage.RESTRICTS,
         Merge.UNION,
+        risks.AGENT_STATE,
     ),
     Kind(
         "disk_request",
@@ -322,11 +360,12 @@ KINDS = (
         _REQUESTERS,
         Damage.RESTRICTS,
         Merge.UNION,
+        risks.DISK,
         from_any_copy=True,
     ),
     # Archives. A record follows the objects that it names.
-    Kind("sealed_key", "sealed key", "sealed/<id>", "", _ARCHIVERS, Damage.REPORTED, Merge.CIPHERTEXT),
-    Kind("share", "share", "shares/<id>/<id>", "", _ARCHIVERS, Damage.REPORTED, Merge.CIPHERTEXT),
+    Kind("sealed_key", "sealed key", "sealed/<id>", "", _ARCHIVERS, Damage.REPORTED, Merge.CIPHERTEXT, risks.ARCHIVE),
+    Kind("share", "share", "shares/<id>/<id>", "", _ARCHIVERS, Damage.REPORTED, Merge.CIPHERTEXT, risks.ARCHIVE),
     Kind(
         "layered_share",
         "share with the post-quantum layer",
@@ -335,8 +374,18 @@ KINDS = (
         _ARCHIVERS,
         Damage.REPORTED,
         Merge.CIPHERTEXT,
+        risks.ARCHIVE,
     ),
-    Kind("record", "revision", "records/<id>/<n>", "keyops-record", _ARCHIVERS, Damage.REPORTED, Merge.REVISION),
+    Kind(
+        "record",
+        "revision",
+        "records/<id>/<n>",
+        "keyops-record",
+        _ARCHIVERS,
+        Damage.REPORTED,
+        Merge.REVISION,
+        risks.ARCHIVE,
+    ),
     Kind(
         "write_off",
         "write-off",
@@ -345,6 +394,7 @@ KINDS = (
         _DESTROYERS,
         Damage.IGNORED,
         Merge.LATEST,
+        risks.WRITE_OFF,
     ),
     # The agents' other statements follow the revisions that they name.
     Kind(
@@ -355,6 +405,7 @@ KINDS = (
         _AGENTS,
         Damage.IGNORED,
         Merge.STATEMENT,
+        risks.STATEMENT,
         is_signed=True,
         from_any_copy=True,
     ),
@@ -366,6 +417,7 @@ KINDS = (
         _AGENTS,
         Damage.IGNORED,
         Merge.STATEMENT,
+        risks.STATEMENT,
         is_signed=True,
         from_any_copy=True,
     ),
@@ -377,6 +429,7 @@ KINDS = (
         _AGENTS,
         Damage.IGNORED,
         Merge.STATEMENT,
+        risks.STATEMENT,
         is_signed=True,
         from_any_copy=True,
     ),
@@ -388,6 +441,7 @@ KINDS = (
         _AGENTS,
         Damage.IGNORED,
         Merge.STATEMENT,
+        risks.STATEMENT,
         is_signed=True,
         from_any_copy=True,
     ),
@@ -399,6 +453,7 @@ KINDS = (
         _AGENTS,
         Damage.IGNORED,
         Merge.STATEMENT,
+        risks.STATEMENT,
         is_signed=True,
         from_any_copy=True,
     ),
@@ -410,6 +465,7 @@ KINDS = (
         _AGENTS,
         Damage.IGNORED,
         Merge.STATEMENT,
+        risks.STATEMENT,
         is_signed=True,
         from_any_copy=True,
     ),
@@ -421,6 +477,7 @@ KINDS = (
         _AGENTS,
         Damage.IGNORED,
         Merge.STATEMENT,
+        risks.STATEMENT,
         is_signed=True,
         from_any_copy=True,
     ),
@@ -432,6 +489,7 @@ KINDS = (
         _AGENTS,
         Damage.IGNORED,
         Merge.STATEMENT,
+        risks.STATEMENT,
         is_signed=True,
         from_any_copy=True,
     ),
@@ -443,6 +501,7 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.LATEST,
+        risks.AGENT_STATE,
     ),
     # What hosts have. An index precedes the notes to which it leads.
     Kind(
@@ -453,6 +512,7 @@ KINDS = (
         _ARCHIVERS,
         Damage.IGNORED,
         Merge.UNION,
+        risks.LOCATION,
     ),
     Kind(
         "key_locations",
@@ -462,6 +522,7 @@ KINDS = (
         _ARCHIVERS,
         Damage.IGNORED,
         Merge.LOCATIONS,
+        risks.LOCATION,
     ),
     Kind(
         "token_user",
@@ -471,6 +532,7 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.UNION,
+        risks.SHARED_KEY,
     ),
     Kind(
         "shared_key_hosts",
@@ -480,6 +542,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.SHARED_KEY,
     ),
     Kind(
         "token_keys",
@@ -489,6 +552,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.SHARED_KEY,
     ),
     Kind(
         "address_hosts",
@@ -498,6 +562,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.OBSERVATION,
     ),
     Kind(
         "observed_keys",
@@ -507,6 +572,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.OBSERVATION,
     ),
     Kind(
         "withheld_revocations",
@@ -516,6 +582,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.OBSERVATION,
     ),
     Kind(
         "open_requests",
@@ -525,6 +592,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.OBSERVATION,
     ),
     Kind(
         "observed_ca",
@@ -534,6 +602,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.CA_COPY,
     ),
     Kind(
         "delivered_cas",
@@ -543,6 +612,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.CA_COPY,
     ),
     Kind(
         "pki_engines",
@@ -552,6 +622,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.OBSERVATION,
     ),
     Kind(
         "disk_slots",
@@ -561,6 +632,7 @@ KINDS = (
         _OBSERVERS,
         Damage.EMPTIES,
         Merge.JOURNAL,
+        risks.DISK,
     ),
     Kind(
         "key_owner",
@@ -570,6 +642,7 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.LATEST,
+        risks.OWNER,
     ),
     Kind(
         "person_name",
@@ -579,15 +652,17 @@ KINDS = (
         _OBSERVERS,
         Damage.REPORTED,
         Merge.UNION,
+        risks.PERSON_NAME,
     ),
     Kind(
         "person",
         "state of a person",
         "signing/person/<id32><n12>",
         "keyops-person",
-        _OBSERVERS,
+        _ARCHIVERS,
         Damage.REPORTED,
         Merge.LATEST,
+        risks.PERSON,
     ),
     Kind(
         "chosen_certificate",
@@ -597,6 +672,7 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.LATEST,
+        risks.ISSUANCE,
     ),
     Kind(
         "managed_key",
@@ -606,6 +682,7 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.ADD,
+        risks.OBSERVATION,
     ),
     Kind(
         "replaced_key",
@@ -615,6 +692,7 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.ADD,
+        risks.SHARED_KEY,
     ),
     Kind(
         "fresh_successor",
@@ -624,6 +702,7 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.ADD,
+        risks.SHARED_KEY,
     ),
     Kind(
         "certificate_issuer",
@@ -633,8 +712,18 @@ KINDS = (
         _OBSERVERS,
         Damage.IGNORED,
         Merge.ADD,
+        risks.ISSUANCE,
     ),
-    Kind("ca_chain", "chain of a CA", "signing/chain/<id>", "keyops-ca-chain", _OBSERVERS, Damage.IGNORED, Merge.ADD),
+    Kind(
+        "ca_chain",
+        "chain of a CA",
+        "signing/chain/<id>",
+        "keyops-ca-chain",
+        _OBSERVERS,
+        Damage.IGNORED,
+        Merge.ADD,
+        risks.CERTIFICATE,
+    ),
     # What has left the vault.
     Kind(
         "delivery",
@@ -644,6 +733,7 @@ KINDS = (
         _ARCHIVERS,
         Damage.IGNORED,
         Merge.ADD,
+        risks.DELIVERY,
     ),
     Kind(
         "deposit_index",
@@ -653,6 +743,7 @@ KINDS = (
         _MIGRATORS,
         Damage.IGNORED,
         Merge.DEPOSIT_INDEX,
+        risks.COPY,
     ),
     Kind(
         "deposit_receipt",
@@ -662,6 +753,7 @@ KINDS = (
         _MIGRATORS,
         Damage.IGNORED,
         Merge.LATEST,
+        risks.STATEMENT,
         is_signed=True,
     ),
     # Work in progress.
@@ -673,6 +765,7 @@ KINDS = (
         _REQUESTERS,
         Damage.REPORTED,
         Merge.REPEAT,
+        risks.REQUEST,
         is_signed=True,
     ),
     Kind(
@@ -683,9 +776,19 @@ KINDS = (
         _REQUESTERS,
         Damage.REPORTED,
         Merge.REPEAT,
+        risks.REQUEST,
         is_signed=True,
     ),
-    Kind("letter", "letter", "requests/letter/<id>", "keyops-letter", _REQUESTERS, Damage.IGNORED, Merge.REPEAT),
+    Kind(
+        "letter",
+        "letter",
+        "requests/letter/<id>",
+        "keyops-letter",
+        _REQUESTERS,
+        Damage.IGNORED,
+        Merge.REPEAT,
+        risks.REQUEST,
+    ),
     Kind(
         "mailbox",
         "list of pending letters",
@@ -694,6 +797,7 @@ KINDS = (
         _REQUESTERS,
         Damage.IGNORED,
         Merge.REPEAT,
+        risks.REQUEST,
     ),
     Kind(
         "retirement_wait",
@@ -703,6 +807,7 @@ KINDS = (
         _DESTROYERS,
         Damage.RESTRICTS,
         Merge.REPEAT,
+        risks.WAIT,
     ),
     # What a vault states about its own content.
     Kind(
@@ -713,6 +818,7 @@ KINDS = (
         _ARCHIVERS,
         Damage.IGNORED,
         Merge.LOCAL,
+        risks.LOCATION,
     ),
     Kind(
         "indexed_hosts",
@@ -722,6 +828,7 @@ KINDS = (
         _ARCHIVERS,
         Damage.IGNORED,
         Merge.LOCAL,
+        risks.LOCATION,
     ),
     Kind(
         "alarms_complete",
@@ -731,6 +838,7 @@ KINDS = (
         _OBSERVERS,
         Damage.UNREAD,
         Merge.LOCAL,
+        risks.FREEZE,
     ),
     Kind(
         "manifest",
@@ -740,6 +848,7 @@ KINDS = (
         _MIGRATORS,
         Damage.REPORTED,
         Merge.LOCAL,
+        risks.STATEMENT,
         is_signed=True,
     ),
     # The log.
@@ -751,8 +860,19 @@ KINDS = (
         _MIGRATORS,
         Damage.UNREAD,
         Merge.ADD,
+        risks.COPY,
     ),
-    Kind("event", "event", "events/<n12>", "keyops-event", _ALL_DUTIES, Damage.REPORTED, Merge.LOG, from_any_copy=True),
+    Kind(
+        "event",
+        "event",
+        "events/<n12>",
+        "keyops-event",
+        _ALL_DUTIES,
+        Damage.REPORTED,
+        Merge.LOG,
+        risks.EVENT,
+        from_any_copy=True,
+    ),
 )
 
 

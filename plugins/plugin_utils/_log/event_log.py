@@ -79,12 +79,9 @@ def require_not_migrated(vault: Vault) -> None:
 
 
 def _raise_if_migrated(migration: moved_vault.Migration | None) -> None:
-    """Raise VaultMoved, naming the new vault, unless ``migration`` is None."""
+    """Raise VaultMoved unless ``migration`` is None."""
     if migration:
-        raise VaultMoved(
-            f"vault: it was migrated to {migration.destination} (event {migration.number} of its log), and accepts no "
-            "new keys. Specify that vault in keyops_vault, or in the option vault"
-        )
+        raise VaultMoved(f"vault: {migration.explain()}")
 
 
 def append(

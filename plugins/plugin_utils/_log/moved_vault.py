@@ -8,6 +8,9 @@ Its last event names the destination (plugin_utils/_tasks/vault_migration.py). T
 the vault's address decides which of the two it is. Approvals and recoveries still write events to an old vault, and the
 detail of each begins with the number of the migration event. The last event alone therefore reveals a migration, even
 with concurrent writers.
+
+Every duty can write that event. It closes the vault whether or not it is signed, because the migration may have run
+without the signing key. But in a signed log, only a verified event may direct the operator to another address.
 """
 
 from __future__ import annotations
@@ -29,10 +32,27 @@ _MIGRATION_REFERENCE = re.compile(r"after event (\d{1,12}): ")
 
 @dataclass(frozen=True)
 class Migration:
-    """The migration of a vault: the number of the event that records it, and the address of the new vault."""
+    """The migration of a vault: the number of the event that records it, and the address of the new vault.
+
+    ``destination`` is None if the log is signed and the event does not verify.
+    """
 
     number: int
-    destination: str
+    destination: str | None
+
+    def explain(self) -> str:
+        """Return why the vault is closed, and the remedy."""
+        if self.destination is not None:
+            return (
+                f"the vault was migrated to {self.destination} (event {self.number} of its log), and accepts no new "
+                "keys. Specify that vault in keyops_vault, or in the option vault"
+            )
+        return (
+            f"the vault accepts no new keys, because event {self.number} of its log reports a migration. That event "
+            "is not signed with a known key, so its address is not shown. Ask the vault's administrator for the new "
+            "address, and specify it in keyops_vault. If there was no migration, replace the vault's credentials, "
+            "and copy it to an empty vault with the playbook migrate"
+        )
 
 
 def format_migration_detail(destination: str, source: str, objects: int) -> str:
@@ -50,21 +70,24 @@ def format_detail_after_migration(migration: Migration, text: str) -> str:
 
 def detect_migration(vault: Vault, last_event: bytes | None) -> Migration | None:
     """Return where the vault was migrated to according to its last event, or None if it was not migrated."""
-    event = _parse_event(last_event)
+    content = last_event
+    event = _parse_event(content)
     if event is None:
         return None
 
     reference = _MIGRATION_REFERENCE.match(event.detail)
     if reference:
         path = paths.event(int(reference[1]))
-        event = _parse_event(vault.read([path]).get(path))
-    if event is None or event.action != ACTION:
+        content = vault.read([path]).get(path)
+        event = _parse_event(content)
+    if content is None or event is None or event.action != ACTION:
         return None
 
     match = _MIGRATION_DETAIL.fullmatch(event.detail)
     if not match or not _is_old_vault(vault.address, match["destination"], match["source"]):
         return None
-    return Migration(event.number, match["destination"])
+    destination = match["destination"] if vault.evidence.is_authentic(content) else None
+    return Migration(event.number, destination)
 
 
 def _is_old_vault(address: str, destination: str, source: str) -> bool:

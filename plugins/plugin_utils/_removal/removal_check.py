@@ -129,7 +129,7 @@ def find_stale_vault_error(vault: Vault) -> KeyopsError | None:
     """Return an error if the vault was migrated or rolled back, or else None."""
     migration = event_log.find_migration(vault)
     if migration:
-        return VaultMoved(f"the vault was migrated to {migration.destination}; set keyops_vault to that one")
+        return VaultMoved(migration.explain())
 
     message = known_heads.explain_rollback(vault)
     if message:

@@ -225,7 +225,7 @@ def _explain_stale_vault(vault: Vault) -> str | None:
     """Return a warning if the vault was migrated or rolled back, or if a rollback cannot be detected."""
     migration = event_log.find_migration(vault)
     if migration:
-        return f"the vault was migrated to {migration.destination}; set keyops_vault to that one"
+        return migration.explain()
 
     warnings = known_heads.list_warnings(vault)
     return warnings[0] if warnings else None

@@ -373,7 +373,8 @@ def _record_host_state(task: ControllerTask[protocol.Options], host: str, state:
     if not task.check_mode:
         detail = key_movements.format_event_prefix(host, state) + task.params["reason"]
         task.log.write(key_movements.RETIREMENT_ACTION, "success", detail=detail)
-    host_states.add(task.vault, host, state, task.params["reason"])
+    with task.log.refusals_recorded(key_movements.RETIREMENT_ACTION, []):
+        host_states.add(task.vault, host, state, task.params["reason"])
 
 
 def _return_to_service(task: ControllerTask[protocol.Options], hosts: Sequence[str], states: _States) -> TaskResult:

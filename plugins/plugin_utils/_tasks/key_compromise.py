@@ -441,7 +441,8 @@ def _take_out_of_service(task: ControllerTask[protocol.Options], host: str) -> b
 
 def _record_host_state(task: ControllerTask[protocol.Options], host: str, state: str, incident_reason: str) -> None:
     _log_compromise(task, [], f"host {host} is {state}: {task.params['reason']}")
-    host_states.add(task.vault, host, state, incident_reason)
+    with task.log.refusals_recorded("compromise", []):
+        host_states.add(task.vault, host, state, incident_reason)
 
 
 def _list_undecided_keys(task: ControllerTask[protocol.Options], history: HistoryIndex, key_ids: set[str]) -> list[str]:

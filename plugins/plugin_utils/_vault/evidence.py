@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""What a task knows about its vault's log from outside the vault. _log/known_heads.py evaluates it."""
+"""What a task knows about its vault's log from outside the vault. _log/known_heads.py evaluates the heads."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ class RollbackEvidence:
         announce_first_contact: Reports that to the run's other tasks, before they can find the stored head.
         last_seen: The last head that this task has written or checked, which is evidence for later jobs.
         vanished_event: The number of an event that the log has lost during this run, or 0.
+        is_authentic: Returns whether a stored event has a known signature, or needs none.
     """
 
     read_expected: Callable[[], Sequence[Head]] = tuple
@@ -33,3 +34,4 @@ class RollbackEvidence:
     announce_first_contact: Callable[[], None] = lambda: None
     last_seen: Head | None = None
     vanished_event: int = 0
+    is_authentic: Callable[[bytes], bool] = lambda _event: True

@@ -23,7 +23,8 @@ from vaults.openbao_duties import log_in
 from vaults.privileges import run_role
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultForbidden
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import released_disk_keys, standing
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import bans, host_states
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from keyops_agent import cli
 from keyops_agent.directory import read as read_directory
@@ -114,6 +115,32 @@ def test_each_playbook_needs_only_the_login_of_its_duty(team: Team) -> None:
     assert "letters of this request" not in team.run("restorer", "recover", keyops_host="mail1")
     assert story.openssl("pkey", "-in", team.key, "-pubout") == public_key
     check_release_of_disk_key(team)
+    check_writers_of_incidents(team)
+
+
+def check_writers_of_incidents(team: Team) -> None:
+    """Check who can ban a key and record a host's state, also under the policy of 1.5.0."""
+    server = {**team.root, "mount": "keyops", "auth_method": "token", "validate_certs": True}
+    server |= {"connections": 4, "timeout": 300}
+    key_id = "5" * 64
+    with (
+        open_vault({**server, "token": log_in(team.cluster, "keyops-archiver")}) as archiver,
+        open_vault({**server, "token": log_in(team.cluster, "keyops-auditor")}) as auditor,
+    ):
+        with pytest.raises(VaultForbidden):
+            bans.add(auditor, {key_id: ""}, "stolen")
+        assert not standing.find_banned(auditor, [key_id])
+        bans.add(archiver, {key_id: ""}, "a lost device")
+        assert standing.find_banned(auditor, [key_id])
+        for vault in (archiver, auditor):
+            with pytest.raises(VaultForbidden, match="keyops_officer_vault"):
+                host_states.add(vault, "web1", host_states.REBUILT, "done")
+
+        path = "sys/policies/acl/keyops-archiver"
+        policy = team.cluster.root("GET", path)["data"]["policy"]
+        team.cluster.root("PUT", path, {"policy": re.sub(r'path "\S+/(host|ban|person)/\S+" {[^}]+}', "", policy)})
+        host_states.add(archiver, "web1", host_states.REBUILT, "done")
+        assert standing.read_host(auditor, "web1").is_rebuilt
 
 
 def check_release_of_disk_key(team: Team) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from datetime import datetime
-from itertools import product
+from itertools import combinations, product
 from pathlib import Path
 
 import pytest
@@ -39,6 +39,9 @@ approvals/replacement/k/OTHER/ - RML      RML   RML     RMLD      CRML
 events/                 CRML     CRML     CRML  CRML    CRML      CRML
 signing/                CRML     -        RM    CRML    -         CRML
 freezes/k/              CRML     RM       RM    CRML    RM        CRML
+freezes/ban/            CRML     RM       RM    RML     RM        CRML
+freezes/host/h/         RML      RM       RM    RML     RM        CRML
+signing/person/         CRML     -        RM    RML     -         CRML
 lifts/k/f/OWN/          RM       RM       CRM   RML     -         CRML
 lifts/k/f/OTHER/        RM       RM       RM    RML     -         CRML
 deliveries/o/           CM       RML      -     ML      -         CRML
@@ -164,6 +167,17 @@ def test_the_matrix(trier: PermissionTester, logins: dict[str, Login], objects: 
     expected = {folder: row[DUTIES.index(duty)] for folder, row in MATRIX.items()}
     assert trier.capabilities(logins[duty], MATRIX, objects) == expected
     assert trier.cells(logins[duty], dict.fromkeys(MATRIX, VERBS), objects) == expected
+
+
+def test_combined_policies_keep_each_right_to_notes(cluster: Cluster, trier: PermissionTester, objects: str) -> None:
+    prefixes = [prefix for prefix in MATRIX if prefix.startswith(("freezes/", "signing/"))]
+    for duties in combinations(DUTIES, 2):
+        policies = [f"keyops-agent-{OWN}" if duty == "agent" else f"keyops-{duty}" for duty in duties]
+        token = cluster.root("POST", "auth/token/create", {"policies": policies})["auth"]["client_token"]
+        granted = trier.cells(Login("".join(duties), token), dict.fromkeys(prefixes, "CRML"), objects)
+        for prefix in prefixes:
+            expected = "".join(MATRIX[prefix][DUTIES.index(duty)] for duty in duties)
+            assert set(granted[prefix]) == set(expected), (duties, prefix)
 
 
 def test_an_archiver_sees_only_that_a_first_approval_exists(trier: PermissionTester, logins: dict[str, Login]) -> None:

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from ....module_utils._errors import VaultForbidden
 from ....module_utils._formats import paths
 from ..._vault import numbered
 from ..._vault.contract import Vault
@@ -58,4 +59,10 @@ def parse_report(content: bytes) -> tuple[str, str]:
 def add(vault: Vault, host: str, state: str, reason: str) -> None:
     """Record in the vault that a host is now compromised, retired or rebuilt."""
     content = notes.dump(_FORMAT, host=host, state=state, reason=reason)
-    numbered.add(vault, paths.host_state, {notes.hash_host(host): lambda _number: content})
+    try:
+        numbered.add(vault, paths.host_state, {notes.hash_host(host): lambda _number: content})
+    except VaultForbidden as error:
+        raise VaultForbidden(
+            f"{host} was not recorded as {state}: {error}. On a vault server, this requires the duty migrator: list "
+            "it in keyops_vault_duties, and put its login in keyops_officer_vault"
+        ) from error

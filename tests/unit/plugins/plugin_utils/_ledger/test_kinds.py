@@ -5,6 +5,7 @@
 """The catalogue agrees with paths.py, which builds all paths (test_layers.py), the policies and formats.md."""
 
 import inspect
+import itertools
 import json
 import re
 from pathlib import Path
@@ -77,6 +78,17 @@ def test_a_server_lets_only_the_declared_duties_write(duty):
     policy = read_policy(duty)
     allowed = {name for name, path in EXAMPLES.items() if "create" in list_capabilities(policy, f"kv/data/{path}")}
     assert allowed == {kind.name for kind in kinds.KINDS if duty in kind.writers}
+
+
+# Agents log in on their own machines. Their narrower rule for their own shares would prevail over any other.
+@pytest.mark.parametrize("duties", list(itertools.combinations(sorted(set(DUTIES) - {"agent"}), 2)), ids="+".join)
+def test_a_token_with_two_policies_writes_what_either_duty_may(duties):
+    first, second = map(read_policy, duties)
+    combined = first | second
+    for glob in first.keys() & second.keys():
+        combined[glob] = json.dumps(json.loads(first[glob]) + json.loads(second[glob]))
+    allowed = {name for name, path in EXAMPLES.items() if "create" in list_capabilities(combined, f"kv/data/{path}")}
+    assert allowed == {kind.name for kind in kinds.KINDS if kind.writers.intersection(duties)}
 
 
 def test_the_duty_that_merges_can_read_and_list_every_kind():

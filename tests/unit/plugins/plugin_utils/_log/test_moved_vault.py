@@ -7,13 +7,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 
 import pytest
+from ansible.parsing.dataloader import DataLoader
+from ansible.template import Templar
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from plays import story
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import VaultMoved
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible import log_signers
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.controller_task import ControllerTask
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.variable_scope import VariableScope
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._log import event_log, moved_vault
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._tasks import vault_migration
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.named import NamedVault, describe_address
@@ -161,3 +167,54 @@ def test_which_vault_is_the_old_one(place: str, is_left: bool) -> None:
     else:
         event_log.require_not_migrated(vault)
         write(vault)
+
+
+@pytest.mark.parametrize(
+    ("signer", "own_key", "certificate", "is_named"),
+    [
+        (None, None, None, True),
+        (None, "job", None, False),
+        (None, None, "job", False),
+        ("job", "job", None, True),
+        ("other", "job", "other", True),
+        ("other", "job", "job", False),
+        ("other", "job", None, False),
+        ("other", None, "invalid", False),
+    ],
+)
+def test_a_signed_log_names_only_a_verified_destination(tmp_path, signer, own_key, certificate, is_named) -> None:
+    keys, certificates = {}, {"invalid": "no PEM"}
+    for name in ("job", "other"):
+        story.create_key_and_certificate(
+            tmp_path / name, tmp_path / f"{name}.pem", name, "EC:P-256", "digitalSignature"
+        )
+        keys[name] = load_pem_private_key((tmp_path / name).read_bytes(), None)
+        certificates[name] = [(tmp_path / f"{name}.pem").read_text()]
+    scope = VariableScope(Templar(DataLoader()), {"keyops_log_signing_certificates": certificates.get(certificate, [])})
+    vault, warnings = Counting(), []
+    vault.evidence.is_authentic = partial(log_signers.is_authentic, scope, keys.get(own_key), warnings.append)
+    append = partial(event_log.append, vault, outcome="success", actor="ops", host="h")
+    append(action="migrate", detail=moved_vault.format_migration_detail(SERVER, FILE, 7), signing_key=keys.get(signer))
+
+    for _attempt in range(2):
+        with pytest.raises(VaultMoved) as refusal:
+            write(vault)
+        assert (SERVER in str(refusal.value)) == is_named
+        assert ("not signed" in str(refusal.value)) != is_named
+        append(action="recover", signing_key=keys["job"])  # a signed reference does not vouch for the migration
+    assert bool(warnings) == (certificate == "invalid")
+
+
+def test_a_real_migration_repairs_a_forged_one(scene: story.Scene, tmp_path: Path) -> None:
+    host = scene.machine("mail1")
+    scene.generate(host)
+    scene.archive(host)
+    scene.generate(host, "more.key")
+    with open_vault({"backend": "sqlite", "path": str(scene.vault_path)}) as vault:
+        move_away(vault)
+    with pytest.raises(VaultMoved):
+        scene.archive(host, "more.key")
+
+    host.vault_path = tmp_path / "new" / "vault.db"
+    migrate(scene.vault_path, host.vault_path)
+    assert scene.archive(host, "more.key")["changed"]
