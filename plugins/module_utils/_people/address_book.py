@@ -16,9 +16,8 @@ from .._protocol._people_keys import CERTIFICATES
 from .layout import Layout, list_names
 
 
-def read_fingerprints(layout: Layout) -> dict[str, str]:
+def read_fingerprints(directory: str) -> dict[str, str]:
     """Return, by name, the SHA-256 fingerprint of the first certificate in each PEM file; empty if it has none."""
-    directory = os.path.join(layout.directory, CERTIFICATES)
     names = [name for name in list_names(directory) if name.endswith(".pem")]
     return {name: _read_fingerprint(os.path.join(directory, name)) for name in names}
 

@@ -17,6 +17,7 @@ from .._fs import safe_files
 from .._keys import pem
 from .._keys.identity import key_id_of_certificate
 from .._protocol._people_keys import CERTIFICATES
+from . import address_book
 from .layout import Layout, list_names
 
 _NAME = re.compile(r"[^_]+_([0-9a-f]{64})\.pem")
@@ -46,6 +47,11 @@ def list_delivered(layout: Layout) -> dict[str, str]:
         if match:
             delivered[match[1]] = os.path.join(_locate(layout), name)
     return delivered
+
+
+def read_fingerprints(layout: Layout) -> dict[str, str]:
+    """Return the SHA-256 fingerprint of each kept certificate, by its file name."""
+    return address_book.read_fingerprints(_locate(layout))
 
 
 def _locate(layout: Layout) -> str:

@@ -6,6 +6,7 @@
 - Every key is a file of the package's own working directory, and is the key that the controller expects.
 - A decryption key must be one that may be archived (_usage/eligibility.py).
 - A signing key must be bound to its stated usage, which nothing contradicts. A history never has one.
+- A CA from the vault enters a chain only under one from the inventory or the issuer, unless those supply none.
 """
 
 from __future__ import annotations
@@ -95,11 +96,35 @@ def read(package: Package, directory: str, state_dir: str) -> tuple[list[Checked
         checked_keys.append(_check(item, key, evidence, is_history))
 
     authentic = [pem.read_single_block(text, pem.CERTIFICATE) for text in package["ca_certificates"]]
+    replies: list[CertificateFacts] = []
     if not is_history:  # a new key's certificate file is the issuer's reply, but a recovered key's is from the vault
-        authentic += [facts.der for evidence in gathered.evidence for facts in evidence.named if facts.is_authority]
+        replies = [facts for evidence in gathered.evidence for facts in evidence.named]
+    authentic += [facts.der for facts in replies if facts.is_authority]
     others = [ca for checked in checked_keys for ca in checked.chain]
     checked_keys = [_complete_chain(checked, authentic, others) for checked in checked_keys]
-    return checked_keys, warnings + _warn_of_missing_certificates(checked_keys)
+    warnings += _warn_of_missing_certificates(checked_keys)
+
+    vouched = {*root_paths.list_vouched_cas(authentic, others), *(facts.der for facts in replies)}
+    warnings += _warn_of_unvouched_cas(checked_keys, vouched, are_left_out=bool(authentic))
+    if authentic:
+        checked_keys = [_restrict_chain(checked, vouched) for checked in checked_keys]
+    return checked_keys, warnings
+
+
+def _restrict_chain(key: CheckedKey, vouched: set[bytes]) -> CheckedKey:
+    return replace(key, chain=tuple(ca for ca in key.chain if ca in vouched))
+
+
+def _warn_of_unvouched_cas(keys: Sequence[CheckedKey], vouched: set[bytes], are_left_out: bool) -> list[str]:
+    """Return a warning for each certificate in the chains that only the vault has supplied."""
+    outcome = "leaves out the" if are_left_out else "has the unverified"
+    cas = dict.fromkeys(itertools.chain.from_iterable(key.chain for key in keys))
+    return [
+        f"the file {outcome} CA certificate {key_certificates.describe_certificate(ca)}, for which no issuer or "
+        "trusted root vouches. If you trust it, list its root in keyops_trusted_roots for later files"
+        for ca in cas
+        if ca not in vouched
+    ]
 
 
 def _complete_chain(key: CheckedKey, authentic: Sequence[bytes], others: Sequence[bytes]) -> CheckedKey:

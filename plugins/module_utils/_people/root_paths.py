@@ -1,7 +1,7 @@
 # Copyright: keyops.lifecycle contributors
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Find the root that a person is told to trust.
+"""Find the root that a person is told to trust, and the CAs that an authentic one vouches for.
 
 Any archiver can put a certificate into the vault. So a root counts only if the inventory or the issuer has supplied
 it. The CAs below it may come from anywhere, because each signature is verified.
@@ -31,7 +31,7 @@ def find(certificate: bytes, authentic: Sequence[bytes], others: Sequence[bytes]
     while paths:
         path = paths.popleft()
         for ca in cas:
-            if ca.der in visited or not _has_issued(ca.der, path[-1]):
+            if ca.der in visited or not has_issued(ca.der, path[-1]):
                 continue
             if ca.der in authentic and describe.describe_certificate(ca)["self_signed"]:
                 return [*path[1:], ca.der]
@@ -40,7 +40,19 @@ def find(certificate: bytes, authentic: Sequence[bytes], others: Sequence[bytes]
     return []
 
 
-def _has_issued(ca: bytes, certificate: bytes) -> bool:
+def list_vouched_cas(authentic: Sequence[bytes], others: Sequence[bytes]) -> list[bytes]:
+    """Return the authentic DER certificates, and those CAs among the others that have a verified path to one."""
+    candidates = [ca.der for ca in key_certificates.parse_all(others) if ca.is_authority]
+    vouched = list(authentic)
+    for issuer in vouched:  # also visits those that it appends
+        for candidate in candidates:
+            if candidate not in vouched and has_issued(issuer, candidate):
+                vouched.append(candidate)
+    return vouched
+
+
+def has_issued(ca: bytes, certificate: bytes) -> bool:
+    """Return whether a CA has signed a certificate. Both are DER."""
     try:
         with x509_loading.translate_errors():
             return trusted_cas.has_issued(x509_loading.load_certificate(ca), x509_loading.load_certificate(certificate))

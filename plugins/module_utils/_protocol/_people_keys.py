@@ -172,6 +172,8 @@ class Station(TypedDict):
     refusals: dict[str, str]
     #: By the ID of each key that has left this station, the path of its certificate. The name begins with the person.
     delivered: dict[str, str]
+    #: By the name ``<person>_<key ID>.pem``, the SHA-256 fingerprint of each certificate that has left in a file.
+    receipts: dict[str, str]
     #: By name, the SHA-256 digest of each existing table; empty if it is unreadable or has other permissions.
     tables: dict[str, str]
 

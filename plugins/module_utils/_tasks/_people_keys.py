@@ -55,9 +55,10 @@ def _inspect(layout: Layout, request: protocol.InspectRequest) -> protocol.Stati
         work_directory=layout.work_directory,
         work=work,
         waiting=waiting,
-        certificates=address_book.read_fingerprints(layout),
+        certificates=address_book.read_fingerprints(os.path.join(layout.directory, protocol.CERTIFICATES)),
         refusals=_find_refusals(layout, work.values()),
         delivered=delivery_receipts.list_delivered(layout),
+        receipts=delivery_receipts.read_fingerprints(layout),
         tables=table_files.read_digests(layout),
     )
 

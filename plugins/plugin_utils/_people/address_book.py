@@ -6,6 +6,8 @@
 
 A person cannot import a file without its page. So a usable certificate stays until its successor's page is taken too,
 or until it is about to expire.
+
+The notes only propose a certificate; vouched_certificates.py decides whether it is added.
 """
 
 from __future__ import annotations
@@ -14,42 +16,58 @@ import datetime
 from collections.abc import Iterator, Mapping
 
 from ...module_utils._formats import times
-from ...module_utils._keys import pem
 from ...module_utils._protocol import _people_keys as protocol
 from .._certificates.key_facts import Criteria
-from .._ledger import records, unexpired_certificates
 from .._ledger.person import Cause, DeliveredKey, Delivery, Person
-from . import delivery_plans, file_names
+from . import ca_certificates, delivery_plans, file_names, vouched_certificates
 from .people_run import PeopleRun
+from .vouched_certificates import Candidate
 
 #: Mail programs and directories need some days to pass a new certificate on.
 _LAST_DAYS = datetime.timedelta(days=3)
 
 
-def update(run: PeopleRun) -> None:
-    """Write the missing certificates, and delete those that may no longer be used. Other files stay."""
+def update(run: PeopleRun, can_read_roots: bool) -> bool:
+    """Write the missing certificates, and delete those that may no longer be used. Other files stay.
+
+    Args:
+        can_read_roots: Whether errands can still read the declared roots for a later task.
+
+    Returns:
+        Whether a certificate waits for those roots.
+    """
     addressees = {}
     for person in run.people.values():
         if not run.has_left(person):
             addressees.update(dict.fromkeys(person.addresses, person.id))
 
-    wanted: dict[str, DeliveredKey] = {}
+    wanted: dict[str, Candidate] = {}
     owners: dict[str, str] = {}
     for person in run.people.values():
         entries = {entry for delivery in person.deliveries for entry in delivery.entries}
         owners.update({file_names.name_certificate(person, entry): person.id for entry in entries})
         for key in _list_usable(run, person, addressees):
-            if key.not_after > run.observed.timestamp or not run.observed.clocks_agree:
-                wanted[file_names.name_certificate(person, key.entry)] = key
+            if not _has_expired(run, key):
+                name = file_names.name_certificate(person, key.entry)
+                owners[name] = person.id
+                wanted[name] = Candidate(person, key)
 
     published = run.observed.station["certificates"]
-    texts = _read_certificates(run, {name: key for name, key in wanted.items() if published.get(name) != key.digest})
+    missing = {name: candidate for name, candidate in wanted.items() if published.get(name) != candidate.key.digest}
+    with_receipt = {name: candidate for name, candidate in missing.items() if candidate.has_receipt(run)}
+    needs_roots = can_read_roots and ca_certificates.has_unread_roots(run) and len(with_receipt) < len(missing)
+    texts = vouched_certificates.read(run, with_receipt if needs_roots else missing)
+
     outdated = sorted(name for name in published if name in owners and name not in wanted)
+    for name, candidate in missing.items():
+        if name in published and name not in texts and _has_ended(run, candidate.person, published[name], addressees):
+            outdated.append(name)
     errors = run.change_station(protocol.ChangeRequest(unpublish=outdated, publish=texts))
     for name, error in errors.items():
         run.record_problem(owners.get(name, name), error)
     run.record_event("Added to the address book", [owners[name] for name in texts if name not in errors])
     run.record_event("Removed from the address book", [owners[name] for name in outdated if name not in errors])
+    return needs_roots
 
 
 def _list_usable(run: PeopleRun, person: Person, addressees: Mapping[str, str]) -> Iterator[DeliveredKey]:
@@ -77,19 +95,14 @@ def _is_usable(
     return has_own_addresses and not delivery_plans.is_unusable(person, delivery, key, reasons)
 
 
-def _read_certificates(run: PeopleRun, keys: Mapping[str, DeliveredKey]) -> dict[str, str]:
-    """Return the PEM certificates of these keys, under the same names."""
-    if not keys:
-        return {}
-    vault = run.host.vault
-    key_ids = {key.key_id for key in keys.values()}
-    certificates = unexpired_certificates.read(vault, records.read_valid(vault, key_ids), key_ids)
-    by_digest = {certificate.digest: certificate.der for certificate in certificates}
+def _has_ended(run: PeopleRun, person: Person, digest: str, addressees: Mapping[str, str]) -> bool:
+    """Return whether a published certificate must be deleted, even though its successor cannot be added."""
+    for delivery in person.deliveries:
+        for key in delivery.keys:
+            if key.digest == digest:
+                return _has_expired(run, key) or not _is_usable(run, person, delivery, key, addressees)
+    return False
 
-    texts = {}
-    for name, key in keys.items():
-        if key.digest in by_digest:
-            texts[name] = pem.write("CERTIFICATE", by_digest[key.digest]).decode()
-        elif run.observed.clocks_agree:
-            run.warnings.append(f"{name} is missing from the address book, because the vault lacks that certificate")
-    return texts
+
+def _has_expired(run: PeopleRun, key: DeliveredKey) -> bool:
+    return key.not_after <= run.observed.timestamp and run.observed.clocks_agree

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Collect the CA certificates from which a page may name a root: the inventory's and the issuers', never the vault's.
+"""Collect the CA certificates that vouch for those of people: the inventory's and the issuers', never the vault's.
 
 A source that fails causes only a warning, because a file is usable without its root.
 """
@@ -26,9 +26,12 @@ def collect(run: PeopleRun) -> list[str]:
 
 def needs_declared_roots(run: PeopleRun) -> bool:
     """Return whether a file may follow, for which errands must first read roots (_routines/people_roots.py)."""
-    entries = trust_lists.to_list(run.settings.trusted_roots)
-    has_declared = any(isinstance(entry, Mapping) for entry in entries)
-    return has_declared and bool(run.list_unfinished())
+    return has_unread_roots(run) and bool(run.list_unfinished())
+
+
+def has_unread_roots(run: PeopleRun) -> bool:
+    """Return whether the trusted roots include a declared CA that no errand has read yet."""
+    return any(isinstance(entry, Mapping) for entry in trust_lists.to_list(run.settings.trusted_roots))
 
 
 def _read_listed(run: PeopleRun) -> list[str]:

@@ -16,6 +16,7 @@ from .._certificates.due_reasons import Check, Reason
 from .._certificates.key_facts import Criteria
 from .._ledger.archive_defects import ArchiveDefect
 from .._ledger.person import CESSATION, Cause, DeliveredKey, Delivery, Person, Revocation, Stage
+from . import file_names
 from .logins import has_same_upn
 from .plan_inputs import Observed, Wanted
 from .row_changes import has_same_names
@@ -31,10 +32,13 @@ _UNUSABLE = due_reasons.EXPOSED | due_reasons.UNRECOVERABLE
 def observe(person: Person, observed: Observed) -> Person:
     """Return the person with what has happened on the station: files were taken, or working directories lost."""
     for delivery in filter(observed.is_own, person.deliveries):
+        # A note is unsigned, so it could name any file of the station.
+        own_paths = tuple(path for path in delivery.waiting if file_names.is_named_for(person, path))
         if delivery.is_in_progress:
-            person = _observe_work(person, delivery, observed)
+            checked = replace(delivery, waiting=own_paths)
+            person = _observe_work(person.with_delivery(checked), checked, observed)
         elif delivery.waiting:
-            person = person.with_delivery(_observe_waiting(delivery, observed))
+            person = person.with_delivery(_observe_waiting(replace(delivery, waiting=own_paths), observed))
     return _observe_forgotten_keys(person, observed)
 
 
@@ -61,11 +65,18 @@ def _observe_work(person: Person, delivery: Delivery, observed: Observed) -> Per
         is_intact = work is not None or (delivery.is_history and delivery.station == observed.host)
     else:
         is_intact = work is not None and (work["is_released"] or work["digest"] == delivery.digest)
-    if is_intact:
+    if is_intact and _belongs_to(person, delivery):
         return person
 
     person = withdraw(person, [delivery])
     return start(person, Cause.HISTORY, observed) if delivery.is_history else person
+
+
+def _belongs_to(person: Person, delivery: Delivery) -> bool:
+    """Return whether a delivery's working directory and file names are this person's, and not a colleague's."""
+    paths = filter(None, [*delivery.files, delivery.page])
+    has_own_names = all(file_names.is_named_for(person, path) for path in paths)
+    return has_own_names and delivery.token == _compute_token(person, delivery.number, delivery.created)
 
 
 def withdraw(person: Person, deliveries: Iterable[Delivery]) -> Person:
@@ -150,7 +161,9 @@ def withdraw_outdated(person: Person, wanted: Wanted, observed: Observed) -> Per
 def _is_outdated(person: Person, delivery: Delivery, wanted: Wanted) -> bool:
     if delivery.is_history:
         return set(delivery.addresses[:1]).isdisjoint(person.addresses)
-    return _has_former_names(person, delivery, delivery.entries, wanted)
+    # The CSR has the written addresses, which may differ from the list's only in case and order.
+    written = {address.lower() for address in delivery.written_addresses or delivery.addresses}
+    return written != set(person.addresses) or _has_former_names(person, delivery, delivery.entries, wanted)
 
 
 def _has_former_names(person: Person, delivery: Delivery, entries: Iterable[str], wanted: Wanted) -> bool:
@@ -329,13 +342,12 @@ def _set_entries(delivery: Delivery, entries: Sequence[str], wanted: Wanted) -> 
 def _build(person: Person, cause: Cause, observed: Observed) -> Delivery:
     """Return the person's next delivery. Its identifier, ``token``, is new even if a restored vault reuses a number."""
     number = person.next_number
-    token = canonical.hash_bytes(canonical.dumps([person.normalized_id, number, observed.timestamp]))[:24]
     return Delivery(
         number=number,
         cause=cause,
         stage=Stage.STARTED,
         station=observed.host,
-        token=token,
+        token=_compute_token(person, number, observed.timestamp),
         created=observed.timestamp,
         updated=observed.timestamp,
         name=person.name,
@@ -343,6 +355,10 @@ def _build(person: Person, cause: Cause, observed: Observed) -> Delivery:
         written_addresses=person.written_addresses,
         upn=person.upn,
     )
+
+
+def _compute_token(person: Person, number: int, created: str) -> str:
+    return canonical.hash_bytes(canonical.dumps([person.normalized_id, number, created]))[:24]
 
 
 def drop_finished(person: Person, observed: Observed) -> Person:

@@ -16,6 +16,7 @@ from .._ledger.person import Delivery, Person
 
 _UNSAFE = re.compile(r"[^A-Za-z0-9@.+-]")
 _MAX_PART_LENGTH = 64
+_DELIVERY_NAME = re.compile(r"([^_]+)_[^_\0]*_\d{8}-\d+((-\w+-\d+)?\.p12|\.txt|\.txt\.p7m)")
 
 
 def name_delivery(person: Person, delivery: Delivery) -> str:
@@ -43,17 +44,31 @@ def name_certificate(person: Person, entry: str) -> str:
     return f"{_format_id(person)}_{entry}.pem"
 
 
+def name_receipts(person: Person, key_id: str) -> set[str]:
+    """Return the names that the station's receipt for a person's key may have."""
+    return {f"{part}_{key_id}.pem" for part in _list_id_parts(person)}
+
+
+def is_named_for(person: Person, path: str) -> bool:
+    """Return whether a path from a note has the name of one of this person's files or pages."""
+    match = _DELIVERY_NAME.fullmatch(posixpath.basename(path))
+    return match is not None and match[1] in _list_id_parts(person)
+
+
 def group_by_person(paths: Mapping[str, str], people: Iterable[Person]) -> dict[str, set[str]]:
     """Return the keys of ``paths`` by the normalized ID in each file's name, even if that is no known person's."""
     ids_by_part = {}
     for person in people:
-        ids_by_part[_format_id(person)] = person.normalized_id
-        ids_by_part[_format_delivery_id(person)] = person.normalized_id
+        ids_by_part.update(dict.fromkeys(_list_id_parts(person), person.normalized_id))
     groups: dict[str, set[str]] = {}
     for key, path in paths.items():
         part = posixpath.basename(path).partition("_")[0]
         groups.setdefault(ids_by_part.get(part, part), set()).add(key)
     return groups
+
+
+def _list_id_parts(person: Person) -> set[str]:
+    return {_format_id(person), _format_delivery_id(person)}
 
 
 def _format_delivery_id(person: Person) -> str:

@@ -26,6 +26,7 @@ from .._ledger.people import Concerned, Owner, People
 from .._ledger.person import FOR_DEVICES, Cause, Order
 from .._vault.contract import Vault
 from . import (
+    file_names,
     forgotten_keys,
     key_entries,
     orders,
@@ -44,6 +45,7 @@ _STATION_FIELDS = {
     "certificates": dict,
     "refusals": dict,
     "delivered": dict,
+    "receipts": dict,
     "tables": dict,
 }
 _WORK_FIELDS = {"keys": dict, "digest": str, "is_released": bool}
@@ -107,10 +109,11 @@ def inspect_station(host: ManagedHost, people: People) -> protocol.Station:
         for delivery in person.deliveries:
             if delivery.is_in_progress:
                 continue
+            paths = [path for path in delivery.waiting if file_names.is_named_for(person, path)]
             if delivery.station == host.name:
-                request["waiting"] += delivery.waiting
+                request["waiting"] += paths
             elif delivery.station not in host.all_names:
-                request["inherited"] += delivery.waiting
+                request["inherited"] += paths
     station = host.connection.call(protocol.INSPECT, request).relay
     with explain_malformed_reply("its files"):
         canonical.check_fields(station, _STATION_FIELDS, "the reply")
@@ -136,6 +139,7 @@ def _build_empty_station() -> protocol.Station:
         certificates={},
         refusals={},
         delivered={},
+        receipts={},
         tables={},
     )
 

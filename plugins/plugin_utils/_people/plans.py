@@ -25,7 +25,7 @@ from ...module_utils._formats import clocks
 from ...module_utils._remedies import offer
 from .._ledger.owner_spellings import normalize
 from .._ledger.person import Cause, Person, Stage
-from . import delivery_plans, identities, orders, row_changes
+from . import delivery_plans, file_names, identities, orders, row_changes
 from .plan_inputs import Observed, Wanted
 from .row_changes import Kind, RowChange
 from .staff_list import Row
@@ -153,7 +153,7 @@ def _ends_keys(row: Row, observed: Observed) -> bool:
 
 def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wanted, observed: Observed) -> PersonPlan:
     person = delivery_plans.observe(before, observed)  # 1
-    warnings = _warn_of_lost_files(before, person, observed)
+    warnings = _warn_of_foreign_paths(before) + _warn_of_lost_files(before, person, observed)
 
     if not wanted.can_deliver and not _may_end_keys(before, row, wanted, observed):
         is_served = row is not None and before.normalized_id not in observed.people.departed
@@ -230,6 +230,19 @@ def _apply_row(person: Person, row: Row, wanted: Wanted, observed: Observed) -> 
 
 def _was_last_served_here(person: Person, observed: Observed) -> bool:
     return bool(person.deliveries) and person.deliveries[-1].station == observed.host
+
+
+def _warn_of_foreign_paths(person: Person) -> list[str]:
+    """Return a warning for each waiting path in a note that no run can have put there."""
+    warnings = []
+    for delivery in person.deliveries:
+        for path in delivery.waiting:
+            if not file_names.is_named_for(person, path):
+                warnings.append(
+                    f"{person.id}: a note in the vault names {path!r}, which is not this person's file or page, and "
+                    "is ignored. Check who can write to the vault"
+                )
+    return warnings
 
 
 def _warn_of_lost_files(before: Person, after: Person, observed: Observed) -> list[str]:

@@ -141,7 +141,7 @@ def _carry_out(people_run: PeopleRun, task: _Task) -> Requests:
         if people_run.observed.is_station_known:
             forgotten_keys.warn(people_run)
             leftovers.remove(people_run)  # 3
-            address_book.update(people_run)
+            requests["needs_roots"] = address_book.update(people_run, can_read_roots=params["previous"] is None)
         if people_run.wanted.can_deliver:
             _deliver(people_run, task, requests)  # 4
     with obstacles:

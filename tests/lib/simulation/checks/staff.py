@@ -189,6 +189,7 @@ def check_address_book(step: Transition) -> Iterator[str]:
             if deliveries.is_usable(step.after, certificate, now) and not is_ended:
                 is_optional = not employee.is_listed or purpose not in staff.purposes or employee.is_dismissed
                 is_optional |= was_resent and certificate not in newest  # it may never have arrived
+                is_optional |= _is_reported_as_unvouched(step, certificate)
                 require(name or is_optional, "people: address book", f"it lacks {detail}")
                 require(not name or name.startswith(f"{employee.id}_"), "people: address book", f"{name} is {detail}")
                 yield "people: the address book has a taken certificate"
@@ -196,6 +197,13 @@ def check_address_book(step: Transition) -> Iterator[str]:
                 require(not name, "people: address book", f"it still has {detail}")
                 yield "people: the address book lacks an ended certificate"
     require(not published, "people: address book", f"nobody has the keys of {list(published.values())}")
+
+
+def _is_reported_as_unvouched(step: Transition, certificate: x509.Certificate) -> bool:
+    """Return whether a rebuilt station lacks a certificate's receipt, and the run has warned of leaving one out."""
+    receipts = step.world.staff.work_directory.with_name("delivered")
+    has_receipt = any(receipts.glob(f"*_{pki.compute_key_id(certificate.public_key())}.pem"))
+    return not has_receipt and "not added to the address book" in step.outcome.screen
 
 
 def _has_passed_on(step: Transition, employee: Employee, certificate: x509.Certificate) -> bool:

@@ -51,7 +51,9 @@ def test_neither_the_vaults_root_nor_a_namesake_gets_a_fingerprint(station, tmp_
     package = station.prepare("a", ("key_agreement",), is_history=True)
     package["keys"][0]["more_certificates"] = [station.ca]
     package["ca_certificates"] = [Station(tmp_path / "other").ca]
-    page, (warning,) = deliver(station, package)
+    page, (left_out, warning) = deliver(station, package)
+    assert "leaves out the CA certificate CN=CA" in left_out
+    assert read_pkcs12(station.file("a"), station.read_password("a"))[1] == 1
     assert "SHA-256" not in page
     assert "ask your help desk for that root" in page
     assert "keyops_trusted_roots" in warning

@@ -86,16 +86,17 @@ class Company:
         for name, person in self.people.by_id.items():
             for delivery in person.deliveries:
                 if delivery.is_in_progress and not delivery.is_history:
-                    self.people.by_id[name] = person.with_delivery(self._advance(delivery, stage))
+                    self.people.by_id[name] = person.with_delivery(self._advance(person, delivery, stage))
         return plan
 
-    def _advance(self, delivery, stage):
+    def _advance(self, person, delivery, stage):
         digest = "" if stage is Stage.STARTED else "digest"
         self.work[delivery.token] = {"keys": {}, "digest": digest, "is_released": stage is Stage.READY}
         if stage is Stage.STARTED:
             return delivery
         keys = tuple(self.build_key(entry) for entry in delivery.entries)
-        file, page = f"{delivery.token}.p12", f"{delivery.token}.txt"
+        name = file_names.name_delivery(person, delivery)
+        file, page = f"{name}.p12", f"{name}.txt"
         if stage is Stage.READY:
             self.waiting |= {file, page}
         return replace(delivery, stage=stage, keys=keys, digest=digest, file=file, page=page, waiting=(file, page))
@@ -161,9 +162,10 @@ def take_one_of_two_files():
     company.run()
     person = company.people.by_id["007"]
     (delivery,) = person.deliveries
-    delivery = replace(delivery, further_files=("second.p12",), waiting=(*delivery.waiting, "second.p12"))
+    second = delivery.file.replace(".p12", "-signing-2.p12")
+    delivery = replace(delivery, further_files=(second,), waiting=(*delivery.waiting, second))
     company.people.by_id["007"] = person.with_delivery(delivery)
-    company.waiting = {"second.p12"}
+    company.waiting = {second}
     company.run()
     return company
 
@@ -766,9 +768,10 @@ def test_case_of_a_name_gives_no_new_keys(stage):
 
 def test_history_for_a_former_address_starts_again_and_revokes_nothing(company):
     anna = company.people.by_id["007"]
-    history = replace(anna.deliveries[0], number=2, cause=Cause.HISTORY, stage=Stage.READY, file="f", waiting=("f",))
+    file = anna.deliveries[0].file
+    history = replace(anna.deliveries[0], number=2, cause=Cause.HISTORY, stage=Stage.READY, waiting=(file,))
     company.people.by_id["007"] = anna.with_delivery(history)
-    company.waiting.add("f")
+    company.waiting.add(file)
     company.rows[0] = replace(ANNA, addresses=CLEO.addresses)
     plan = company.plan()
     assert list_started(plan) == {"007": [(Cause.HISTORY, ()), (Cause.CHANGED, BOTH)]}
@@ -872,3 +875,39 @@ def test_one_damaged_night_mixes_no_history_and_leaves_no_leaver_valid(tmp_path,
 
     leavers = {row[0] for row in rows if row[3]}
     assert leavers.isdisjoint(nights.valid.values())
+
+
+def plan_with_wrong_note(stage, **changes):
+    """Return Anna's plan after a note has changed her delivery. The station has whatever that note names."""
+    company = Company(ANNA)
+    company.run(stage=stage)
+    person = company.people.by_id["007"]
+    (delivery,) = person.deliveries
+    wrong = replace(delivery, **changes)
+    company.people.by_id["007"] = person.with_delivery(wrong)
+    company.work[wrong.token] = company.work[delivery.token]
+    company.waiting.update(wrong.waiting)
+    return company.plan().people["007"]
+
+
+@pytest.mark.parametrize(
+    ("stage", "changes"),
+    [
+        (Stage.STARTED, {"written_addresses": ("other@example.net",)}),
+        (Stage.STARTED, {"addresses": ("other@example.net",)}),
+        (Stage.STARTED, {"token": "of-a-colleague"}),
+        (Stage.WRITTEN, {"file": "008__20300101-1.p12"}),
+    ],
+)
+def test_delivery_with_foreign_names_starts_again_from_the_list(stage, changes):
+    wrong, new = plan_with_wrong_note(stage, **changes).after.deliveries
+    assert wrong.is_withdrawn
+    assert (new.addresses, new.written_addresses) == (ANNA.addresses, ())
+
+
+@pytest.mark.parametrize("stage", [Stage.WRITTEN, Stage.READY])
+@pytest.mark.parametrize("path", ["/ca.key", "/files/007_ca.p12", "/files/008__20300101-1.p12"])
+def test_foreign_path_is_neither_sent_nor_deleted(stage, path):
+    planned = plan_with_wrong_note(stage, waiting=(path,))
+    assert not planned.after.deliveries[0].waiting
+    assert path in planned.warnings[0]

@@ -13,9 +13,13 @@ from key_files.people_station import Station
 
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.person import Cause, Delivery, Person, Stage
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import file_names, waiting_table
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people.staff_list import Row
 
 ANNA = Person("007", "Anna", ("anna_berg@example.com",))
-READY = Delivery(1, Cause.JOINED, Stage.READY, "station", "t", "2030-01-01", "", page="/p", waiting=("/a", "/b", "/p"))
+ROW = Row(ANNA.id, ANNA.name, ANNA.addresses)
+FILES = ["/files/a", "/files/b"]
+PAGE = "/pages/p"
+READY = Delivery(1, Cause.JOINED, Stage.READY, "station", "t", "2030-01-01", "", page=PAGE, waiting=(*FILES, PAGE))
 
 
 @pytest.mark.parametrize(
@@ -34,15 +38,30 @@ def test_altered_id_is_no_address_and_still_identifies_the_person():
 
 
 def test_table_has_only_what_can_be_taken():
-    changes = [{}, {"waiting": ("/p",)}, {"waiting": ()}, {"is_withdrawn": True}, {"stage": Stage.WRITTEN}]
-    rows = waiting_table.list_rows((ANNA, replace(READY, **change)) for change in changes)
-    assert [(row["files"], row["page"]) for row in rows] == [(["/a", "/b"], "/p"), ([], "/p")]
+    changes = [{}, {"waiting": (PAGE,)}, {"waiting": ()}, {"is_withdrawn": True}, {"stage": Stage.WRITTEN}]
+    deliveries = [(ANNA, replace(READY, **change)) for change in changes]
+    rows, _warnings = waiting_table.list_rows(deliveries, {ANNA.id: ROW}, "/")
+    assert [(row["files"], row["page"]) for row in rows] == [(FILES, PAGE), ([], PAGE)]
+
+
+def test_address_is_the_lists():
+    deliveries = [(replace(ANNA, written_addresses=("other@example.net",)), READY), (Person("unlisted"), READY)]
+    (row,), (warning,) = waiting_table.list_rows(deliveries, {ANNA.id: ROW}, "/")
+    assert row["email"] == ROW.addresses[0]
+    assert warning.endswith("unlisted")
+
+
+@pytest.mark.parametrize("path", ["/other/files/a", "/files/../a", "/pages/q"])
+def test_file_outside_its_directory_is_left_out(path):
+    rows, (warning,) = waiting_table.list_rows([(ANNA, replace(READY, waiting=(path,)))], {ANNA.id: ROW}, "/")
+    assert not rows
+    assert path in warning
 
 
 def test_cells_stay_text():
-    rows = waiting_table.list_rows([(replace(ANNA, name="=1+1;@A1"), READY)])
+    rows, _warnings = waiting_table.list_rows([(ANNA, READY)], {ANNA.id: replace(ROW, name="=1+1;@A1")}, "/")
     _header, cells = csv.reader(io.StringIO(waiting_table.format_csv(rows)))
-    assert cells == ['="007"', "'=1+1;'@A1", "anna_berg@example.com", "/a\n/b", "/p"]
+    assert cells == ['="007"', "'=1+1;'@A1", "anna_berg@example.com", "/files/a\n/files/b", PAGE]
 
 
 def test_table_has_the_readers_of_the_files(tmp_path):
