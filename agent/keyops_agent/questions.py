@@ -6,7 +6,7 @@
 
 The description is computed from the letter's records and statements. An attacker who can change a letter can forge
 these. Every person who is to receive shares is therefore confirmed by a code that this person gives to the agent, and
-every request by a code from its requester. No code is ever displayed here.
+every request by a code from its requester, who for a change of agents is the officer. No code is displayed here.
 
 Nothing is shortened here: every list is a complete Listing, and ``listings`` decides how much of it is shown.
 """
@@ -58,7 +58,7 @@ from keyops_agent.listings import Line, Listing
 #: The first lines of a question say who asks for what, and why.
 OPENING_LINES = 2
 #: The callers who give the agent a code, as the prompt names them.
-_OFFICER = "the officer"
+OFFICER = "the officer"
 REQUESTER = "the requester"
 #: The purposes of the decisions that the officer requests. All other decisions have a requester of their own.
 _OFFICER_PURPOSES = (*SHARE_PURPOSES, RETIRE_REVISION)
@@ -96,6 +96,8 @@ class Question:
         requester_id: The ID of the key that signed the request, if there is one. Its owner cannot approve.
         exposes_token_key: Whether a key from a hardware token would be recovered into a file or through memory.
         needs_allow_file: Whether that is true of every key, so that nothing can be approved without --allow-file.
+        succession_digest: In a handover or repair, the digest that the officer's code must match. It is not in
+            ``codes``, because piped input has no line for it.
     """
 
     module: str
@@ -105,6 +107,7 @@ class Question:
     requester_id: str = ""
     exposes_token_key: bool = False
     needs_allow_file: bool = False
+    succession_digest: str = ""
 
 
 def read_question(vault: Vault, letter: Letter) -> Question:
@@ -221,7 +224,7 @@ def _build_decision_question(vault: Vault, step: Step, _own_id: str) -> Question
     facts = collector.describe_scope()
 
     if decision.purpose in _OFFICER_PURPOSES:
-        caller = _OFFICER
+        caller = OFFICER
         requester = "The officer"
     else:
         caller = REQUESTER
@@ -272,7 +275,7 @@ def _build_unfreeze_question(vault: Vault, step: Step, _own_id: str) -> Question
         f"Not verified: the key's location and owner, and the reason that you would sign. {_NO_DEADLINE}",
     ]
     options = {"key_id": step.key_id, "freeze_id": step.subject_id, "reason": step.reason}
-    return Question("freeze_lift", options, lines, [(_OFFICER, step.subject_id)])
+    return Question("freeze_lift", options, lines, [(OFFICER, step.subject_id)])
 
 
 def _build_proof_question(_vault: Vault, _step: Step, _own_id: str) -> Question:
@@ -374,6 +377,7 @@ def _build_succession_question(vault: Vault, step: Step, own_id: str) -> Questio
         takeover_options = share_takeover.SourceOptions(predecessor=predecessor_id, group=None)
         return Question("share_takeover", takeover_options, lines)
 
+    signer_id = key_id_of_certificate(successor.signing_certificate)
     if step.name == "hand_over":
         lines = [
             f"The officer asks you to hand your shares over to {successor.name}.",
@@ -381,7 +385,9 @@ def _build_succession_question(vault: Vault, step: Step, own_id: str) -> Questio
             f"{successor.name} can then approve in your place. Keep your keys until the officer says it is complete.",
         ]
         handover_options = share_handover.SuccessorOptions(successor=successor_option)
-        return Question("share_handover", handover_options, lines, _list_agent_codes([successor], own_id))
+        codes = _list_agent_codes([successor], own_id)
+        digest = spoken_code.hash_succession(predecessor_id, successor.agent_id, signer_id, None)
+        return Question("share_handover", handover_options, lines, codes, succession_digest=digest)
 
     recipient = affected.get_agent(step.recipient_id)
     lines = [
@@ -399,7 +405,9 @@ def _build_succession_question(vault: Vault, step: Step, own_id: str) -> Questio
         minimum_threshold=1,
         old_group_id=step.old_group_id,
     )
-    return Question("share_repair", repair_options, lines, _list_agent_codes([recipient, successor], own_id))
+    codes = _list_agent_codes([recipient, successor], own_id)
+    digest = spoken_code.hash_succession(predecessor_id, successor.agent_id, signer_id, recipient.agent_id)
+    return Question("share_repair", repair_options, lines, codes, succession_digest=digest)
 
 
 def _build_resharing_question(vault: Vault, step: Step, own_id: str) -> Question:
@@ -432,7 +440,7 @@ def _build_resharing_question(vault: Vault, step: Step, own_id: str) -> Question
         lines.append(_build_quorum_warning(recipient, own_id))
     lines.append(_build_quorum_warning(new_group.prover, own_id))
 
-    codes = [(_OFFICER, new_group.agent_id)]
+    codes = [(OFFICER, new_group.agent_id)]
     if not is_helper:
         codes += _list_agent_codes([new_group.prover], own_id)
         options = share_takeover.LetterOptions(group=new_group.name, predecessor=None, confirmed_group=new_group)

@@ -27,7 +27,7 @@ RELEASED = Path(__file__).parents[1] / "released"
 WITHOUT_STATE = {"a03f6f0", "0a87812"}
 RELEASES = sorted({path.stem for path in RELEASED.glob("*.json")} - WITHOUT_STATE)
 #: Only the input of a digest. The fixtures have the resulting codes, which the tests of letters use.
-NEVER_STORED = {"keyops-agent-code/1", "keyops-requests-code/1"}
+NEVER_STORED = {"keyops-agent-code/1", "keyops-requests-code/1", "keyops-succession-code/1"}
 #: Files whose formats have no identifier in plain text.
 FILE_PATTERNS = [
     "*/vault/letters/outbox/*.letter.txt",

@@ -41,6 +41,19 @@ def hash_requests(request_ids: Iterable[str]) -> str:
     return canonical.hash_bytes(" ".join(["keyops-requests-code/1", *sorted(set(request_ids))]).encode())
 
 
+def hash_succession(predecessor_id: str, successor_id: str, signer_id: str, recipient_id: str | None) -> str:
+    """Return the digest from which the officer's code for replacing one agent is derived.
+
+    Args:
+        signer_id: The ID of the successor's signing key.
+        recipient_id: The ID of the agent who reconstructs a lost agent's shares, or None for a handover.
+    """
+    fields = ["keyops-succession-code/1", predecessor_id, successor_id, signer_id]
+    if recipient_id is not None:
+        fields.append(recipient_id)
+    return canonical.hash_bytes(" ".join(fields).encode())
+
+
 def normalize_code(typed: str) -> str:
     """Normalize a typed verification code, which people compare by telephone, to eight groups of six digits.
 

@@ -233,10 +233,6 @@ class _AgendaBuilder:
             self.agenda.incoming_agent_ids |= change.collect_incoming_ids()
             if change.is_next:
                 self._add_next_round(change)
-
-        for _addressee, step in self.agenda.due_letters:
-            if step.group:  # only the steps of a resharing name a group
-                self.agenda.codes[step.subject_id] = f"the new group {step.group}"
         return bool(changes)
 
     def _select_allowed(
@@ -316,6 +312,7 @@ class _AgendaBuilder:
             self.agenda.problems.append(f"The group {change.difference.group.name} cannot be changed: {error}.")
             return
         if needs_letters:
+            self.agenda.codes.update(rounds.codes)
             return
 
         if change.leaving:

@@ -13,8 +13,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass, field, replace
 
-from ...module_utils._formats import paths
+from ...module_utils._formats import paths, spoken_code
 from ...module_utils._formats.record import RecordedAgent
+from ...module_utils._keys.identity import key_id_of_certificate
 from ...module_utils._membership import successions
 from ...module_utils._membership.successions import GroupRef, build_new_group
 from ...module_utils._remedies import offer
@@ -52,7 +53,11 @@ class _SentShares:
 
 
 class ChangeRounds:
-    """The rounds of letters in one handover, repair or resharing."""
+    """The rounds of letters in one handover, repair or resharing.
+
+    Attributes:
+        codes: By digest, the purpose of the officer's code, if the added letters ask for one.
+    """
 
     def __init__(self, vault: Vault, change: AgentChange, valid: ValidRevisions, due_letters: DueLetters) -> None:
         """Prepare to work out which recovery agents must act next in one change of agents.
@@ -66,6 +71,7 @@ class ChangeRounds:
         self._valid = valid
         self._due_letters = due_letters
         self._group_refs = change.difference.group_refs
+        self.codes: dict[str, str] = {}
 
         desired = change.difference.desired
         receiver = change.receiver
@@ -119,6 +125,7 @@ class ChangeRounds:
             if change.difference.needs_layer:
                 self._require_layers()
             self._add_sender_letters(sender, unsent)
+            self._add_officer_code()
             return True
 
         # In a resharing, the prover acts after all other new agents.
@@ -129,6 +136,24 @@ class ChangeRounds:
         if is_waiting:
             return True
         return self._add_receiver_letter(change.receiver, sent_to[change.receiver], equivalents)
+
+    def _add_officer_code(self) -> None:
+        """Add the code with which the officer confirms this change to the agents."""
+        change = self._change
+        if not change.leaving:
+            self.codes[self._subject_id] = f"the new group {self._step.group}"
+            return
+
+        successor = change.receiver
+        recipient_id = None
+        purpose = f"the handover from {change.leaving.name} to {successor.name}"
+        if change.helpers:
+            recipient = change.helpers[0]
+            recipient_id = recipient.agent_id
+            purpose = f"restoring {change.leaving.name}'s shares for {successor.name} on {recipient.name}'s machine"
+        signer_id = key_id_of_certificate(successor.signing_certificate)
+        digest = spoken_code.hash_succession(change.leaving.agent_id, successor.agent_id, signer_id, recipient_id)
+        self.codes[digest] = purpose
 
     def _require_layers(self) -> None:
         """Check that the inventory has the ML-KEM certificates of the agents who will receive shares."""
@@ -248,6 +273,8 @@ class ChangeRounds:
         step_name = "take_over" if self._change.leaving else "take_new_shares"
         step = replace(self._step, name=step_name)
         add_due_letter(self._due_letters, agent, step, _collect_key_ids(group_refs), statement_paths)
+        if not self._change.leaving:  # a successor releases no share, and needs no code
+            self._add_officer_code()
         return True
 
     def _read_sent_shares(

@@ -16,7 +16,8 @@ memory.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
@@ -451,10 +452,7 @@ class _Round:
             problems.append(f"Old shares remain, but none of today's agents can approve more. {remedy}")
         converged = not (awaits_replies or problems or agenda.completions)
 
-        codes = {}
-        if not check_mode:
-            for digest, purpose in agenda.codes.items():
-                codes[purpose] = spoken_code.format_code(digest)
+        codes = {} if check_mode else format_codes(agenda.codes)
 
         prefix = "(check mode) " if check_mode else ""
         lines = [f"{prefix}{text}" for text in self._change_messages]
@@ -476,6 +474,17 @@ class _Round:
             "lines": [escape_controls(line) for line in lines],
             "warnings": self._warnings + agenda.warnings,
         }
+
+
+def format_codes(purposes: Mapping[str, str]) -> dict[str, str]:
+    """Return the code of each digest by its purpose. Equal purposes are numbered: one name may have several keys."""
+    codes = {}
+    counts: Counter[str] = Counter()
+    for digest, purpose in purposes.items():
+        counts[purpose] += 1
+        label = purpose if counts[purpose] == 1 else f"{purpose} ({counts[purpose]})"
+        codes[label] = spoken_code.format_code(digest)
+    return codes
 
 
 def _has_post_quantum_agent(groups: Iterable[GroupOption]) -> bool:

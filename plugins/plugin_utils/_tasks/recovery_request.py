@@ -8,7 +8,8 @@
    except disk keys.
 2. Decide which of them can be requested.
 3. Have the host create and sign the request. A destination that violates the policy causes only a warning.
-4. Write the event, the request, and the letters, or the files for agents who cannot reach the vault.
+4. Compare the returned request with the order, and compute its ID, from which the code is derived.
+5. Write the event, the request, and the letters, or the files for agents who cannot reach the vault.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from dataclasses import dataclass, field, replace
 from typing import cast
 
 from ...module_utils._errors import FrozenRefused, ObjectNotFound, OptionError, RecordMismatch
-from ...module_utils._formats import canonical, dsse, paths
+from ...module_utils._formats import canonical, paths
 from ...module_utils._formats.owners import suggest_similar_name
 from ...module_utils._protocol import recovery_request as protocol
 from ...module_utils._protocol.common import TaskResult
@@ -28,7 +29,7 @@ from ...module_utils._statements.request_statement import RecoveryRequest
 from ...module_utils._stores.location import KeyLocation
 from .._ansible.controller_task import ControllerTask
 from .._ansible.host_reply import add_warnings
-from .._approvals import disk_requests, layered_approvals, request_files, stored_requests
+from .._approvals import disk_requests, layered_approvals, request_files, returned_requests, stored_requests
 from .._approvals.vault_contents import describe_problems, explain_freeze
 from .._archive import key_history, short_ids
 from .._archive.key_history import KeyHistory, collect_owners
@@ -122,11 +123,12 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
             algorithms.pop(disk_key.key_id, None)
         relay = protocol.CreateRequest(host=task.host, post_quantum_key=post_quantum_pair, algorithms=algorithms)
         reply = task.call(protocol.CREATE, relay, keys=items, key_owner=key_owner)
+        request = _verify_returned_request(task, items, key_owner, reply.relay["envelope"])
         stored_requests.require_unbanned_requester(task.vault, reply.relay["signer_id"], task.params["signing_key"])
 
     policy_warnings, violations = _compare_with_policy(task.policy, items, requested)
     warnings += policy_warnings
-    warnings += _warn_of_unextractable_keys(items, reply.relay["envelope"])
+    warnings += _warn_of_unextractable_keys(items, request)
     warnings += _warn_of_unlisted_keys(task, items, disk_keys, reply.relay["user"])
     warnings += disk_requests.list_doubts(task.vault, disk_keys)
     warnings += known_heads.list_warnings(task.vault)
@@ -135,18 +137,32 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
     warnings += describe_problems(archived.revisions[key_id] for key_id in key_ids)
     result = {
         **reply.raw,
+        "request_id": request.compute_id() if request else None,
+        "expires": request.expires if request else None,
+        "results": [protocol.Row(key_id=key_id) for key_id in request.key_ids] if request else [],
         "key_owner": key_owner,
         "volumes": [key.description for key in disk_keys],
         "warnings": [*reply.warnings, *layer_warnings, *warnings],
     }
-    if task.check_mode:
+    if task.check_mode or request is None:
         return _write_letters(task, result, alarm_reasons)
 
     stored_requests.require_eligible_requester(task.vault, canonical.decode_base64(reply.relay["envelope"]), host_state)
     if disk_keys:
-        _note_disk_request(task.vault, disk_keys, reply.relay["envelope"])
+        _note_disk_request(task.vault, disk_keys, request)
     result = _store_request(task, key_ids, reply.relay["envelope"], result, violations, alarm_reasons)
     return _write_letters(task, result, alarm_reasons)
+
+
+def _verify_returned_request(
+    task: ControllerTask[protocol.Options], items: Iterable[protocol.KeyItem], key_owner: str, envelope: str
+) -> RecoveryRequest | None:
+    """Return the host's recovery request if it is the ordered one, or None if check mode only predicts it."""
+    if task.check_mode and not envelope:
+        return None
+    destinations = {item["key_id"]: item["key"] or "" for item in items}
+    order = returned_requests.Order(task.host, key_owner, task.params["reason"], destinations)
+    return returned_requests.verify(envelope, order)
 
 
 def _write_letters(
@@ -165,12 +181,8 @@ def _write_letters(
     return add_warnings({**result, "changed": changed, "letter_lines": dispatch.lines}, dispatch.warnings)
 
 
-def _warn_of_unextractable_keys(items: Sequence[protocol.KeyItem], envelope: str) -> list[str]:
+def _warn_of_unextractable_keys(items: Sequence[protocol.KeyItem], request: RecoveryRequest | None) -> list[str]:
     """Return a warning for each key that its destination would never release again."""
-    request = None  # check mode creates none
-    if envelope and any(item.get("through_memory") for item in items):
-        payload = dsse.read_unverified_payload(canonical.decode_base64(envelope), RecoveryRequest.PAYLOAD_TYPE)
-        request = RecoveryRequest.parse(payload)
     warnings = []
     for item in items:
         is_imported = request.is_for_import(item["key_id"]) if request else item.get("through_memory")
@@ -251,9 +263,8 @@ def _check_disk_keys(items: Iterable[protocol.KeyItem], archived: ArchivedKeys) 
     return list(disk_keys.values())
 
 
-def _note_disk_request(vault: Vault, disk_keys: Iterable[disk_requests.DiskKey], envelope: str) -> None:
+def _note_disk_request(vault: Vault, disk_keys: Iterable[disk_requests.DiskKey], request: RecoveryRequest) -> None:
     """Note a request for the rotation of its disk keys, before any agent can approve it."""
-    request = RecoveryRequest.read_unverified(canonical.decode_base64(envelope))
     note = released_disk_keys.RequestNote(request.compute_id(), request.expires)
     released_disk_keys.add_note(vault, [key.key_id for key in disk_keys], note)
 

@@ -165,7 +165,6 @@ class Officer(Post):
         self.options: dict[str, object] = {}
         self.silent: set[str] = set()
         self.ignored_steps: set[str] = set()
-        self._spoken: list[str] = []
 
     def run(self, **options: object) -> dict:
         """Run the module recovery_agents, which writes task files for the agents, and return its result.
@@ -173,10 +172,7 @@ class Officer(Post):
         ``options`` are further module options. The codes that authenticate the files are remembered, so that simulated
         agents can enter them.
         """
-        result = super().run(**{**self.options, **options})
-        if result["codes"]:
-            self._spoken = list(result["codes"].values())
-        return result
+        return super().run(**{**self.options, **options})
 
     def reply(self, row: Mapping, *arguments: str) -> str:
         """Have a recovery agent answer a letter (a task file), deliver the reply, and return the output that they saw.
@@ -185,11 +181,6 @@ class Officer(Post):
         ``keyops-agent answer``.
         """
         answered = self.answer(row["files"], *arguments)
-        # The officer may have several codes to read out.
-        for code in self._spoken:
-            if answered.exit_code:
-                self.codes["the officer"] = code
-                answered = self.answer(row["files"], *arguments)
         assert answered.exit_code == 0, answered.output
         self.deliver(answered.replies)
         return answered.output

@@ -28,6 +28,8 @@ class Post:
     Attributes:
         extra: Further options of the recovery group ``office``.
         codes: The authentication codes that the officer and the requester read out, by the name in the prompt.
+        printed_codes: All codes that the module has shown to the officer.
+        is_typed: Whether the agents type at a terminal. Otherwise, a script pipes their answers.
         outputs: The output of each run of the agent command.
         desk: The directory in which the agents write their replies.
     """
@@ -37,6 +39,8 @@ class Post:
         self.firm = firm
         self.extra = {}
         self.codes = {}
+        self.printed_codes = set()
+        self.is_typed = True
         self.outputs = []
         letters = firm.path.parent / "letters"
         self.inbox = letters / "inbox"
@@ -56,6 +60,7 @@ class Post:
         result = self.firm.controller.run("recovery_agents", recovery_groups=groups, **options)
 
         if result["codes"]:
+            self.printed_codes.update(result["codes"].values())
             self.codes["the officer"] = next(iter(result["codes"].values()))
         else:
             self.codes.setdefault("the officer", None)
@@ -89,9 +94,20 @@ class Post:
             dialogue.print_lines(f"{question}:")
             return self.call(question.removeprefix("Code from "))
 
+        require_code = dialogue.require_code
+
+        def choose_and_require_code(caller, digest):
+            """Let an officer who has several codes read out the one for this letter, if it was printed."""
+            code = spoken_code.format_code(digest)
+            if caller == "the officer" and code in self.printed_codes:
+                self.codes[caller] = code
+            require_code(caller, digest)
+
         found = [directory.read(agent.folder) for agent in own]
         with (
             mock.patch.object(dialogue, "ask", ask),
+            mock.patch.object(dialogue, "require_code", choose_and_require_code),
+            mock.patch.object(dialogue, "is_input_typed", lambda: self.is_typed),
             mock.patch.object(directory, "list_agent_directories", lambda _chosen: found),
         ):
             argv = ["answer", *map(str, files), "--output", str(output), *arguments]

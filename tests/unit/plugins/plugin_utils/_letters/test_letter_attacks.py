@@ -64,7 +64,7 @@ def resharing(firm, post):
 def test_other_keys_under_the_name_of_the_successor(firm, post):
     firm.replace("office", "anna", "emil")
     false = enrolment_of(firm.people["otto"], "emil")
-    assert_refused(post.answer(forge(post, post.letter_for("anna"), new_agents=(false,))), "emil")
+    assert_refused(post.answer(forge(post, post.letter_for("anna"), new_agents=(false,))), "the officer")
     post.extra = {"agents": [false.as_option(), *firm.group("office")["agents"][1:]]}
     assert_refused(post.answer(post.letter_for("anna")), "emil")
 
@@ -83,7 +83,27 @@ def test_other_keys_under_the_name_of_the_recipient(firm, post):
     def change(objects):
         return {path: swap(content) if path.startswith("records/") else content for path, content in objects.items()}
 
-    assert_refused(post.answer(forge(post, post.letter_for("ben"), change, recipient_id=otto.key_ids[0])), "anna")
+    forged = forge(post, post.letter_for("ben"), change, recipient_id=otto.key_ids[0])
+    assert_refused(post.answer(forged), "the officer")
+    post.is_typed = False
+    assert_refused(post.answer(forged), "anna")
+
+
+def test_a_succession_that_the_officer_has_not_ordered(firm, post):
+    firm.replace("office", "carl", "emil")
+    post.extra = {"lost": ["carl"], "successors": {"carl": "emil"}}
+    letter = post.letter_for("ben")
+    ids = {name: directory.read(firm.people[name].folder).key_ids[0] for name in ("anna", "carl")}
+    changes = [
+        {"subject_id": ids["anna"]},
+        {"new_agents": (enrolment_of(firm.people["otto"], "otto"),)},
+        {"recipient_id": ids["carl"]},
+        {"name": "hand_over"},
+    ]
+    with mock.patch.object(prechecks, "require_answerable"):  # a better forgery would pass the prechecks
+        for change in changes:
+            assert_refused(post.answer(forge(post, letter, **change)), "the officer")
+    assert post.answer(letter).exit_code == 0
 
 
 def test_other_keys_in_a_new_group(firm, resharing):

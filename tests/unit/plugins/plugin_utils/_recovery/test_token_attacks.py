@@ -50,6 +50,7 @@ from ansible_collections.keyops.lifecycle.plugins.module_utils._sealing.wrapped_
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements import approval_statement as approvals
 from ansible_collections.keyops.lifecycle.plugins.module_utils._statements.approval_statement import Approval
 from ansible_collections.keyops.lifecycle.plugins.module_utils._tasks import recovery_request
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import returned_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._archive import new_archives
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.open import open_vault
 from keyops_agent import cli, dialogue
@@ -382,6 +383,7 @@ def test_a_signed_destination_in_upper_case_still_needs_allow_file(owner, monkey
     monkeypatch.setattr(
         recovery_request, "_build_unsigned_request", lambda *given: replace(build(*given), places=(place,))
     )
+    monkeypatch.setattr(returned_requests, "_list_differences", lambda *_given: [])  # the controller colludes
     owner.archive(honest)
     with pytest.raises(FileNotAllowed):
         owner.approve(0, owner.ask(), allow_file=False)
