@@ -28,7 +28,7 @@ description:
     key, or both, and the next run completes the switch.
   - A switch is reported as changed until O(state=announced) confirms that the services have loaded the new key. If a
     run is interrupted before its handlers, the next run therefore notifies them.
-  - The old key of a CA is kept unless it is banned. If its token cannot keep it, the switch is refused.
+  - The old key of a CA is kept, even if it is banned. If its token cannot keep it, the switch is refused.
   - An old signing key is destroyed once the services have loaded the new key, which must be intact and active. Its
     certificate is kept. An old encryption key is kept until M(keyops.lifecycle.private_key) removes it; see
     RV(keyops.lifecycle.key_rotation_info#module:results[].old).

@@ -257,6 +257,7 @@ SAFE = {
 
 #: By kind of evidence, the functions that check the fact. No others may build its value.
 CHECKERS = {
+    "ReportedTheft": {("plugin_utils/_removal/derived_removals.py", "find_bans")},
     "Ban": {("plugin_utils/_removal/derived_removals.py", "find_bans")},
     "OperatorRequest": {
         ("module_utils/_generation/permits.py", "add_permit"),

@@ -82,6 +82,11 @@ class Removal:
         """Whether the controller must confirm that the key is archived before it is removed."""
         return self.reason is not None and not self.is_waived
 
+    @property
+    def is_irreplaceable(self) -> bool:
+        """Whether certificates or data may depend on the key, and no archive of it is checked."""
+        return self.is_ca or (self.reason is not None and self.is_waived)
+
 
 @dataclass(frozen=True)
 class Permit:

@@ -24,7 +24,12 @@ class RemovalEvidence:
 
 @dataclass(frozen=True)
 class Ban(RemovalEvidence):
-    """The vault bans the key, or this run does."""
+    """The vault bans the key. That note is unsigned, and any scheduled job could have written it."""
+
+
+@dataclass(frozen=True)
+class ReportedTheft(RemovalEvidence):
+    """The operator of this run has named the key, or its host, as compromised."""
 
 
 @dataclass(frozen=True)
@@ -119,6 +124,7 @@ class EarlierNote(RemovalEvidence):
 #: What the controller checks. A host establishes everything else itself.
 _RELAYED = (
     Ban,
+    ReportedTheft,
     OperatorRequest,
     AcceptedLoss,
     RecoverableArchive,

@@ -7,6 +7,7 @@ Each reason follows from a kind of evidence (removal_evidence.py), and key_remov
 The controller plans with the same rules, through ``would_suffice``.
 
 - A key about which nothing is known stays.
+- A ban alone destroys no CA's key: the run must name it.
 - A reason is necessary, but never sufficient: the checks of archives, other users and the policy still apply.
 """
 
@@ -33,6 +34,7 @@ class Reason(enum.Enum):
 
 _REASONS: dict[type[RemovalEvidence], Reason] = {
     removal_evidence.Ban: Reason.BANNED,
+    removal_evidence.ReportedTheft: Reason.BANNED,
     removal_evidence.OperatorRequest: Reason.REQUESTED,
     removal_evidence.AcceptedLoss: Reason.REQUESTED,
     removal_evidence.RecoverableArchive: Reason.RECOVERABLE,
@@ -65,7 +67,7 @@ def would_suffice(kinds: Iterable[type[RemovalEvidence]], *, is_ca: bool, only_s
 
 
 def _suffices(kind: type[RemovalEvidence], is_ca: bool, only_signs: bool) -> bool:
-    if kind in (removal_evidence.AcceptedLoss, removal_evidence.UndeliveredKey):
+    if kind in (removal_evidence.Ban, removal_evidence.AcceptedLoss, removal_evidence.UndeliveredKey):
         return not is_ca
     if _REASONS[kind] is Reason.SUPERSEDED:
         return only_signs and not is_ca
@@ -82,6 +84,22 @@ def explain_kept(location: str, key_id: str, is_ca: bool) -> str:
         f"{location}: the key {key_id[:16]}... is kept, because {cause}, give it an item of its own with "
         "state: absent, and run provision"
     )
+
+
+def explain_banned_ca(location: str, key_id: str) -> str:
+    """Return the message for a CA's key that stays although it is banned, with the command that destroys it."""
+    options = f"-e keyops_compromised_keys={key_id} -e keyops_reason=stolen"
+    command = f"ansible-playbook keyops.lifecycle.compromise {options}"
+    remedy = offer(command, "run", playbook="compromise", keyops_compromised_keys=key_id, keyops_reason="stolen")
+    return (
+        f"{location}: the key {key_id[:16]}... is banned, but it is kept, because only a run that names a CA's key "
+        f"destroys it. Find out who has banned it. To destroy it, run this with your inventory: {remedy}"
+    )
+
+
+def explain_banned_switch(location: str, key_id: str) -> str:
+    """Return the refusal of a switch that would destroy a CA's key for its ban alone."""
+    return f"{explain_banned_ca(location, key_id)} (that also replaces it, because its token cannot relabel it)"
 
 
 def explain_second_label(location: str) -> str:

@@ -141,6 +141,8 @@ class ProvisionReply(TypedDict, total=False):
     unconfirmed: list[UnconfirmedRemoval]
     #: By key reference, the ID of each key on a token that is destroyed only if it is ``unshared``.
     on_tokens: dict[str, str]
+    #: The references of those among them that are a CA's, or may have encrypted data and need no archive.
+    irreplaceable: list[str]
     #: The rows are a prediction.
     announced: bool
     #: By key ID, the base64 proof of each new signing key (_statements/signing_proof.py).

@@ -24,7 +24,8 @@ its record of a switch which the store has noted.
 To finish, the new key must be active and valid. Step 5 is repeated; then an old signing key is removed with its CSR,
 and last the record of the pending switch. Only a key that this host has recorded as replaced (replaced_keys.py) is
 removed, and a declared usage alone destroys no key: the key must be known to sign, and no evidence (key_removal.py) may
-show that it could have encrypted. A CA's key stays unless it is banned. The old certificate is always kept.
+show that it could have encrypted. A CA's key stays unless the run names it as stolen. The old certificate is always
+kept.
 """
 
 from __future__ import annotations
@@ -246,7 +247,10 @@ def _remove_signing_key(
         return False
     permit = rotation.authorize_removal(removal, [successor])
     if permit is None:
-        warnings.append(removal_reasons.explain_kept(old.location, removal.key_id, is_ca=True))
+        if rotation.is_banned(removal.key_id):
+            warnings.append(removal_reasons.explain_banned_ca(old.location, removal.key_id))
+        else:
+            warnings.append(removal_reasons.explain_kept(old.location, removal.key_id, is_ca=True))
         return False
     # The certificate is kept: it is public, and verifies the key's signatures.
     if rotation.item["request"]:

@@ -88,6 +88,11 @@ class Rotation:
         bans = removal_evidence.decode(self.old_key_facts.get("bans", ()))
         return key_removal.authorize(removal, [*bans, *evidence])
 
+    def is_banned(self, old_key_id: str) -> bool:
+        """Return whether the controller has reported an old key as banned."""
+        bans = removal_evidence.decode(self.old_key_facts.get("bans", ()))
+        return any(ban.key_id == old_key_id for ban in bans)
+
     @property
     def location(self) -> str:
         """The normal form of the item's ``key``, which names its state files."""

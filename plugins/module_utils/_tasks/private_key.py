@@ -286,6 +286,8 @@ def _ask_for_confirmation(
             question.setdefault("unconfirmed", []).append(_describe_removal(removal))
         if removal and checks_users and decision.spec.kind.capabilities.can_be_shared_by_hosts:
             question.setdefault("on_tokens", {})[removal.key] = removal.key_id
+            if removal.is_irreplaceable:
+                question.setdefault("irreplaceable", []).append(removal.key)
     return question or None
 
 

@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Keep the keys of CAs on a retiring host. Its retirement alone does not permit their destruction.
+"""Keep the keys of CAs on a retiring host. Neither its retirement nor a ban permits their destruction.
 
 A key is a CA's if that is shown for any of its copies. A waiver counts only in the item of that very key, and not for
 the item's predecessors or its successor.
@@ -14,12 +14,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from ...module_utils._key_access import removal_reasons
-from ...module_utils._key_access.removal_evidence import Ban, OperatorRequest, RemovalEvidence, RetiredHolder
+from ...module_utils._key_access.removal_evidence import OperatorRequest, RemovalEvidence, RetiredHolder
 from ...module_utils._remedies import offer
 from ...module_utils._usage import ca_evidence
 from .._items.declarations import UNDECLARED, Declaration
-from .._ledger import standing
-from .._vault.contract import Vault
 from .retiring_keys import KeyToRemove
 
 #: Why the certificates of a key that stays are not revoked.
@@ -34,23 +32,18 @@ class Division:
     kept: list[KeyToRemove]
 
 
-def divide(
-    vault: Vault, keys: Sequence[KeyToRemove], declared: Sequence[Declaration], is_issuer: Callable[[str], bool]
-) -> Division:
+def divide(keys: Sequence[KeyToRemove], declared: Sequence[Declaration], is_issuer: Callable[[str], bool]) -> Division:
     """Separate the CA keys that must not be destroyed. ``declared`` has the host's items."""
     items = {item.key: item for item in declared}
     ca_ids = {
         str(item.key.key_id) for item in keys if _is_ca(item, items.get(item.declared.path, UNDECLARED), is_issuer)
     }
     named_ids = {item.key.key_id for item in keys if _is_named(item, items.get(item.key.path, UNDECLARED))}
-    banned = standing.find_banned(vault, ca_ids)
 
     division = Division([], [])
     for item in keys:
         key_id = item.key.key_id
         expected: list[type[RemovalEvidence]] = [RetiredHolder]
-        if key_id in banned:
-            expected.append(Ban)
         if key_id in named_ids:
             expected.append(OperatorRequest)
         if key_id not in ca_ids:

@@ -434,7 +434,7 @@ def _confirm_removals(
         # Imported here: few runs remove a key, and it would add about 100 ms to every run of provision.
         from .._removal import removal_check
 
-        left = _find_keys_to_leave(job, on_tokens)
+        left = _find_keys_to_leave(job, on_tokens, _select_irreplaceable(job, reply, on_tokens))
         unconfirmed = [removal for removal in unconfirmed if removal.key not in left]
         archives = removal_check.confirm(host.vault, job.recovery_groups, host.read_inventory_groups, unconfirmed)
         expected = _release_identities(host, [removal.key for removal in unconfirmed], expected)
@@ -465,7 +465,22 @@ def _read_token_removals(job: Generation, reply: _Reply) -> dict[str, str]:
         return {location: check_digest(key_id) for location, key_id in key_ids.items()}
 
 
-def _find_keys_to_leave(job: Generation, on_tokens: Mapping[str, str]) -> dict[str, token_removal.Obstacle]:
+def _select_irreplaceable(job: Generation, reply: _Reply, locations: Iterable[str]) -> set[str]:
+    """Return the locations of the irreplaceable keys, unless this run retires their host or names them as stolen."""
+    if job.retiring:
+        return set()
+    reported = _get_relay(reply).get("irreplaceable", [])
+    with explain_malformed_reply("the keys to remove"):
+        if not isinstance(reported, list):
+            raise FormatError("the irreplaceable keys are not a list")
+    irreplaceable = {location for location in locations if location in reported or job.host.is_issuer(location)}
+    stolen = {location for location, removal in (job.derived or {}).items() if removal.is_reported_stolen}
+    return irreplaceable - stolen
+
+
+def _find_keys_to_leave(
+    job: Generation, on_tokens: Mapping[str, str], irreplaceable: Collection[str]
+) -> dict[str, token_removal.Obstacle]:
     """Give up the keys on tokens that are to be removed, and return those that other hosts use, by location.
 
     Raises:
@@ -483,7 +498,7 @@ def _find_keys_to_leave(job: Generation, on_tokens: Mapping[str, str]) -> dict[s
     own = hsm_keys.read_items(job.items).union(host.read_shared_keys(host.name))
     declarations = token_removal.Declarations(own, host.read_shared_keys)
     obstacles = token_removal.find_obstacles(
-        host.vault, [host.name, *job.retiring], host.all_names, on_tokens, declarations, host.check_mode
+        host.vault, [host.name, *job.retiring], host.all_names, on_tokens, declarations, host.check_mode, irreplaceable
     )
     for location, obstacle in obstacles.items():
         if obstacle.stale:

@@ -15,7 +15,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from ...module_utils._key_access import removal_evidence
-from ...module_utils._key_access.removal_evidence import Ban, RemovalEvidence
+from ...module_utils._key_access.removal_evidence import Ban, RemovalEvidence, ReportedTheft
 from ...module_utils._protocol.removal import CheckedKey
 from .._ledger import standing
 from .._vault.contract import Vault
@@ -35,11 +35,16 @@ class DerivedRemoval:
     warning: str | None = None
     must_stay: bool = False
 
+    @property
+    def is_reported_stolen(self) -> bool:
+        """Whether this run names the key as compromised."""
+        return any(isinstance(item, ReportedTheft) for item in self.evidence)
 
-def find_bans(vault: Vault | None, key_ids: Collection[str], stolen: Collection[str]) -> list[Ban]:
-    """Return the bans of these keys. ``stolen`` has those that this run bans, which check mode does not note."""
+
+def find_bans(vault: Vault | None, key_ids: Collection[str], stolen: Collection[str]) -> list[RemovalEvidence]:
+    """Return the bans of these keys. ``stolen`` has those that this run names, which check mode does not note."""
     banned = {*stolen, *standing.find_banned(vault, key_ids)}.intersection(key_ids)
-    return [Ban(key_id) for key_id in sorted(banned)]
+    return [ReportedTheft(key_id) if key_id in stolen else Ban(key_id) for key_id in sorted(banned)]
 
 
 def encode(removals: Mapping[str, DerivedRemoval]) -> dict[str, CheckedKey]:

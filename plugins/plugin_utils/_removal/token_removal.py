@@ -12,6 +12,9 @@ stays as it is if:
 3. It is to be removed, and another host in service declares its label on the same shared HSM. That host need not be
    provisioned. It owns the label's whole history, except for the predecessors that it has given up.
 
+An unsigned note must not cost another host an *irreplaceable* key: a CA's, or a decryption key whose archive is waived.
+For such a key, a ban waives no rule, and the third also counts the hosts that are noted as out of service.
+
 A rotation has two exceptions to the second rule (_rotation/switch_guard.py).
 """
 
@@ -43,6 +46,7 @@ class Obstacle:
         unlisted: Those of them that the inventory lacks.
         stale: Why the vault cannot name the users, which are then empty.
         can_split: Whether ``split_shared`` would let this host replace the key alone.
+        out_of_service: The users that count only because the key is irreplaceable.
     """
 
     location: str
@@ -51,6 +55,7 @@ class Obstacle:
     unlisted: tuple[str, ...] = ()
     stale: KeyopsError | None = None
     can_split: bool = False
+    out_of_service: tuple[str, ...] = ()
 
     def without(self, hosts: Collection[str]) -> Obstacle | None:
         """Return what remains of the obstacle if these hosts do not count, or None."""
@@ -97,6 +102,11 @@ class Obstacle:
         return f". Only if this host has a separate token, you can instead {remedy}"
 
     def _offer_retirement(self) -> str:
+        if self.out_of_service:
+            return (
+                f". The vault lists {format_hosts(self.out_of_service)} as retired or compromised, which does not "
+                "suffice for a key that cannot be recovered: remove that host's item from the inventory, and run again"
+            )
         if not self.unlisted:
             return ""
         host = self.unlisted[0]
@@ -133,6 +143,7 @@ def find_obstacles(
     keys: Mapping[str, str],
     declarations: Declarations | None = None,
     check_mode: bool = False,
+    irreplaceable: Collection[str] = (),
 ) -> dict[str, Obstacle]:
     """Return, by location, the obstacle for each of these keys that may be neither destroyed nor relabelled.
 
@@ -141,11 +152,13 @@ def find_obstacles(
         keys: The key IDs by location. Keys that hosts cannot share are ignored, and by default successors too.
         declarations: Given for a removal, to which the third rule applies.
         check_mode: Whether the hosts that would have given a key up earlier in this run no longer count.
+        irreplaceable: The locations of the irreplaceable keys among those to be removed.
     """
     shareable = {location: key_id for location, key_id in keys.items() if _is_guarded(location, declarations)}
     if vault is None or not shareable:
         return {}
     banned = standing.find_banned(vault, shareable.values())
+    banned -= {keys[location] for location in irreplaceable}
     guarded = {location: key_id for location, key_id in shareable.items() if key_id not in banned}
     if not guarded:
         return {}
@@ -162,12 +175,23 @@ def find_obstacles(
     for location, key_id in guarded.items():
         gone = {*leaving, *_read_predicted_leavers(key_id)} if check_mode else set(leaving)
         others = set(users[key_id]) - gone
+        out_of_service: Set[str] = set()
         if not others and declarations:  # 3; only a key's last known user reads the other hosts' variables
             former_users = evidence.token_claimants[key_id]
             others = _find_declaring(vault, location, former_users, set(inventory_hosts) - gone, declarations)
+            if location in irreplaceable:
+                out_of_service = standing.find_out_of_service(vault, others)
+            else:
+                others -= standing.find_out_of_service(vault, others)
         if others:
             unlisted = others.difference(inventory_hosts)
-            obstacles[location] = Obstacle(location, key_id, tuple(sorted(others)), tuple(sorted(unlisted)))
+            obstacles[location] = Obstacle(
+                location,
+                key_id,
+                tuple(sorted(others)),
+                tuple(sorted(unlisted)),
+                out_of_service=tuple(sorted(out_of_service)),
+            )
     return obstacles
 
 
@@ -185,7 +209,7 @@ def _list_identities(location: str) -> set[str]:
 def _find_declaring(
     vault: Vault, location: str, former_users: Set[str], hosts: set[str], declarations: Declarations
 ) -> set[str]:
-    """Return those of the hosts that are in service, and whose items with ``shared_hsm`` cover this key.
+    """Return those of the hosts whose items with ``shared_hsm`` cover this key.
 
     A host that has ever had the key counts whatever it calls the HSM.
     """
@@ -199,7 +223,7 @@ def _find_declaring(
             is_same_label = key in own or (host in former_users and key.identity in identities)
             if is_same_label and not _has_given_up_predecessor(vault, host, key, location):
                 declaring.add(host)
-    return declaring - standing.find_out_of_service(vault, declaring)
+    return declaring
 
 
 def _has_given_up_predecessor(vault: Vault, host: str, declared: SharedKey, location: str) -> bool:

@@ -31,7 +31,7 @@ def keep_unrecoverable(
     removals = []
     for key in planned:
         for old, old_plan in zip(key.row["old"], key.old):
-            if not old_plan["retire"]:
+            if not old_plan["retire"] or old_plan["signs"]:  # a key that has only signed needs no archive
                 continue
             due[old["key"]] = old_plan
             removals.append(

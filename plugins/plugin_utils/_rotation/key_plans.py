@@ -182,7 +182,7 @@ def _choose_step(
     if host.has_fixed_name:
         return _plan_key_with_fixed_name(plan, options, host, key_reasons)
     if vault.token_refusal:
-        can_renew = options.can_certify and not is_revoked
+        can_renew = options.can_certify and not (is_revoked or key.is_banned)
         if can_renew and any(not reason.futility for reason in certificate_reasons):
             warning = f"{vault.token_refusal}. Its certificate is renewed instead, as with reuse_key: true"
             return replace(plan, state="renew", step=NextStep.CERTIFY, warnings=(warning,))

@@ -6,12 +6,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 
 from ...module_utils._errors import RotationRefused
 from ...module_utils._key_access import removal_reasons
-from ...module_utils._key_access.removal_evidence import Ban, OperatorRequest, ProvenSuccessor, RemovalEvidence
+from ...module_utils._key_access.removal_evidence import (
+    OperatorRequest,
+    ProvenSuccessor,
+    RemovalEvidence,
+    ReportedTheft,
+)
 from ...module_utils._protocol.key_rotation import InspectionRow, KeyItem
+from ...module_utils._remedies import offer
 from .rotation_rows import CheckedRow
 
 
@@ -27,17 +33,42 @@ def mark_predecessors(row: CheckedRow, is_issuer: Callable[[str], bool]) -> Chec
 
 
 def find_switch_refusal(
-    item: KeyItem, row: InspectionRow, is_banned: bool, is_issuer: Callable[[str], bool]
+    item: KeyItem,
+    row: InspectionRow,
+    banned: Container[str],
+    stolen: Container[str],
+    is_issuer: Callable[[str], bool],
+    is_unrequested: bool = False,
 ) -> RotationRefused | None:
-    """Return the error for a switch that would destroy the key in use without a reason, or None."""
+    """Return the error for a switch that would destroy the key in use without a reason, or None.
+
+    Args:
+        stolen: The IDs of the keys that this run names as compromised.
+        is_unrequested: A ban or revocation would begin the rotation, and no operator. The item's waiver then does not
+            count, because it may be left from an earlier rotation.
+    """
     if not row["is_lost_at_switch"] or row["obstacle"]:  # the host's obstacle covers a key that may have encrypted
         return None
+    key_id = str(row["key_id"])
     expected: list[type[RemovalEvidence]] = [ProvenSuccessor]
-    if is_banned:
-        expected.append(Ban)
-    if item["destroy_unarchived"]:
+    if key_id in stolen:
+        expected.append(ReportedTheft)
+    if item["destroy_unarchived"] and not is_unrequested:
         expected.append(OperatorRequest)
     is_ca = row["is_ca"] or is_issuer(row["key"])
     if removal_reasons.would_suffice(expected, is_ca=is_ca, only_signs=True):
         return None
+    if key_id in banned:
+        return RotationRefused(removal_reasons.explain_banned_switch(row["key"], key_id))
+    if item["destroy_unarchived"]:
+        return RotationRefused(_explain_revoked_switch(row["key"], key_id))
     return RotationRefused(removal_reasons.explain_second_label(row["key"]))
+
+
+def _explain_revoked_switch(location: str, key_id: str) -> str:
+    command = f"ansible-playbook keyops.lifecycle.rotate -e keyops_rotate_key_ids={key_id}"
+    remedy = offer(command, "run", playbook="rotate", keyops_rotate_key_ids=key_id)
+    return (
+        f"{location}: this CA's certificate counts as revoked, but its key is not replaced, because its token cannot "
+        f"relabel it, so the switch would destroy it. To accept that, run this with your inventory: {remedy}"
+    )

@@ -22,7 +22,7 @@ from ...module_utils._rotation import rotation_files
 from ...module_utils._stores.location import KeyLocation, build_successor_name
 from ...module_utils._usage import certificate_reading
 from .._ansible.hsm_keys import ReadSharedKeys
-from .._certificates import ca_lineages, due_dates, known_revocations, placeholders
+from .._certificates import ca_lineages, due_dates, due_reasons, known_revocations, placeholders
 from .._certificates.key_facts import (
     Criteria,
     HostFacts,
@@ -252,7 +252,12 @@ def _protect_ca(
     """Plan a key again if its switch would destroy a CA's key. A certificate that is due is then renewed."""
     if key.plan.step not in (key_plans.NextStep.PREPARE, key_plans.NextStep.SWITCH):
         return key
-    refusal = old_ca_keys.find_switch_refusal(key.inspected.item, key.row, key.plan.is_banned, is_issuer)
+    is_exposed = bool(due_reasons.select(key.plan.reasons, due_reasons.EXPOSED))
+    is_named = bool(due_reasons.select(key.plan.reasons, [due_reasons.Check.NAMED]))
+    is_unrequested = is_exposed and not is_named and not key.row["next_key_id"]
+    refusal = old_ca_keys.find_switch_refusal(
+        key.inspected.item, key.row, records.ban_times, criteria.compromised, is_issuer, is_unrequested
+    )
     if refusal is None:
         return key
     refused = _plan(key.inspected, records, None, criteria, refusal)
@@ -397,7 +402,7 @@ def _plan(
             key.options.key, host.certificate.not_before, host.certificate.not_after, criteria.ahead, criteria.now
         )
     if not (key.is_delivered or key.leaves_old_key):
-        warnings.extend(predecessor_plans.list_warnings(row, records))
+        warnings.extend(predecessor_plans.list_warnings(row, records, criteria.compromised))
         warnings.extend(predecessor_plans.warn_of_disputed_periods(row, key.item, records, criteria))
     return PlannedKey(
         key, plan, old, warnings, has_record=key_id in records.archived, is_registered=key_id in records.registered

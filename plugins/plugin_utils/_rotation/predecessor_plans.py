@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from dataclasses import dataclass
 
 from ...module_utils._formats import periods, times
@@ -45,7 +45,7 @@ def plan_predecessors(row: InspectionRow, item: KeyItem, records: KeyRecords, cr
         if item["old_keys"] == "keep":
             is_unwanted = False
         elif old["key_id"] in criteria.compromised:
-            is_unwanted = is_expendable(item, signs) or not signs
+            is_unwanted = old["is_ca"] or is_expendable(item, signs) or not signs
         elif old["is_ca"]:
             is_unwanted = False
         else:
@@ -82,15 +82,22 @@ def only_signs(old: PredecessorRow, archived: frozenset[str]) -> bool:
     return old["signs"] and old["key_id"] not in archived
 
 
-def list_warnings(row: InspectionRow, records: KeyRecords) -> Iterator[str]:
+def list_warnings(row: InspectionRow, records: KeyRecords, stolen: Container[str] = ()) -> Iterator[str]:
     """Yield a warning for each predecessor that no rotation will remove: it only signs, or the key is missing."""
     for old in row["old"]:
         if row["key_id"] is None:
             yield f"{row['key']}: there is no key; its predecessor {old['key']} is kept"
-        elif old["is_ca"] and old["key_id"] not in records.ban_times and row["state"] == "current":
-            yield removal_reasons.explain_kept(old["key"], old["key_id"], is_ca=True)
+        elif old["is_ca"]:
+            if row["state"] == "current" and old["key_id"] not in stolen:  # compromise reports what it leaves
+                yield _explain_kept_ca(old, records)
         elif only_signs(old, records.archived) and _is_fully_replaced(old, row):
             yield f"{old['key']}: an old signing key, and its only copy; remove it with private_key if it is not needed"
+
+
+def _explain_kept_ca(old: PredecessorRow, records: KeyRecords) -> str:
+    if old["key_id"] in records.ban_times:
+        return removal_reasons.explain_banned_ca(old["key"], old["key_id"])
+    return removal_reasons.explain_kept(old["key"], old["key_id"], is_ca=True)
 
 
 def find_successors(row: InspectionRow) -> list[ProvenSuccessor]:

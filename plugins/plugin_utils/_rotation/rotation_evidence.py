@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ...module_utils._key_access.removal_evidence import AcceptedLoss, RemovalEvidence, UnusedSuccessor
+from ...module_utils._key_access import removal_reasons
+from ...module_utils._key_access.removal_evidence import AcceptedLoss, Ban, RemovalEvidence, UnusedSuccessor
 from ...module_utils._protocol.private_key import KeyItem
 from ...module_utils._stores.location import KeyLocation
 from .._ledger import holders, signing_register
@@ -40,7 +41,12 @@ def collect(
         evidence = list(by_key.get(key_id, ()))
         if item["destroy_unarchived"]:
             evidence.append(AcceptedLoss(key_id, location))
-        removals[location] = DerivedRemoval(key_id, tuple(evidence))
+        warning = None
+        if any(isinstance(found, Ban) for found in evidence):
+            # The ban suffices for any key but a CA's, which it must not destroy as an unusable successor either.
+            evidence = [found for found in evidence if not isinstance(found, UnusedSuccessor)]
+            warning = removal_reasons.explain_banned_ca(location, key_id)
+        removals[location] = DerivedRemoval(key_id, tuple(evidence), warning)
     return removals
 
 

@@ -9,7 +9,7 @@ successor is activated only if its archive is confirmed. Write: the host switche
 and the vault notes the new location of each archived key. The next run writes an event that a killed run has omitted.
 
 With ``state: announced``, the services use the new keys, so the old signing keys are destroyed. A CA's stays
-unless it is banned.
+unless the run names it as stolen.
 
 A key on a token that another host uses is neither replaced nor destroyed (token_removal.py), unless that host
 takes part in the switch (switch_guard.py).
@@ -25,7 +25,7 @@ from ...module_utils._errors import FrozenRefused, NotArchivedRefused
 from ...module_utils._formats import times
 from ...module_utils._formats.names import escape_controls
 from ...module_utils._key_access import removal_evidence, removal_reasons
-from ...module_utils._key_access.removal_evidence import Ban, ProvenSuccessor
+from ...module_utils._key_access.removal_evidence import ProvenSuccessor, RemovalEvidence, ReportedTheft
 from ...module_utils._keys.containers import age
 from ...module_utils._protocol import key_rotation as protocol
 from ...module_utils._protocol.common import Diff, TaskResult
@@ -198,7 +198,7 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
     return outcome
 
 
-def _check_old_keys(job: Switching, rows: Sequence[CheckedRow]) -> list[Ban]:
+def _check_old_keys(job: Switching, rows: Sequence[CheckedRow]) -> list[RemovalEvidence]:
     """Refuse a switch that would destroy a CA's key without a reason; return the bans of keys that it may destroy."""
     unkept = [row for row in rows if row["state"] == "ready" and row["is_lost_at_switch"]]
     key_ids = [str(row["key_id"]) for row in unkept]
@@ -208,7 +208,7 @@ def _check_old_keys(job: Switching, rows: Sequence[CheckedRow]) -> list[Ban]:
 
     items = {item["key"]: item for item in job.items}
     for row in unkept:
-        refusal = old_ca_keys.find_switch_refusal(items[row["key"]], row, row["key_id"] in banned, job.host.is_issuer)
+        refusal = old_ca_keys.find_switch_refusal(items[row["key"]], row, banned, job.stolen, job.host.is_issuer)
         if refusal:
             raise refusal
     return bans
@@ -299,7 +299,6 @@ def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[Checke
     host = job.host
     switched = [old_ca_keys.mark_predecessors(row, host.is_issuer) for row in rows if row["state"] == "switched"]
     bans = _check_old_keys(job, switched)
-    banned = {ban.key_id for ban in bans}
     replaced = []
     for row in switched:
         for old in row["old"]:
@@ -315,7 +314,7 @@ def _finish_rotations(job: Switching, reply: _InspectionReply, rows: list[Checke
     for old, location in replaced:
         if not only_signs(old, archived) or not old["replaced"] or old["key"] in obstacles:
             continue
-        expected = [ProvenSuccessor, Ban] if old["key_id"] in banned else [ProvenSuccessor]
+        expected = [ProvenSuccessor, ReportedTheft] if old["key_id"] in job.stolen else [ProvenSuccessor]
         if removal_reasons.would_suffice(expected, is_ca=old["is_ca"], only_signs=True):
             diff.append(_build_diff(old["key"], old["key_id"], None))
             destructions.append((old["key_id"], f"destroyed: {location}"))

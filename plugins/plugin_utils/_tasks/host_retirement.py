@@ -284,7 +284,7 @@ def _plan_removal(
     keys_to_remove = [item for item in keys_to_remove if not item.may_be_another_hosts(shared, proven)]
     shared.update(successors)
     present = {item.key.key_id for item in keys_to_remove if item.key.key_id}
-    cas = retiring_cas.divide(task.vault, keys_to_remove, declared, task.is_issuer)
+    cas = retiring_cas.divide(keys_to_remove, declared, task.is_issuer)
     ca_ids = {str(item.key.key_id) for item in cas.kept}
     keys_to_remove = [item for item in cas.to_remove if item.key.path not in shared]
     kept_files = ownership.find_kept_files(keys_to_remove)

@@ -10,12 +10,16 @@ The keys that exist are read from the files and from SoftHSM2's store, without t
 from __future__ import annotations
 
 import os
+import re
 import shutil
+import sqlite3
+from contextlib import closing
 from pathlib import Path
 from unittest import mock
 
 import pytest
-from cryptography.hazmat.primitives import serialization
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
 from plays import story
 from simulation import pki, token_reader
 from simulation.player import playbooks
@@ -94,6 +98,15 @@ class HostWithKey:
         assert outcome.succeeded, outcome.message
         return outcome
 
+    def store_empty_note(self, path):
+        with closing(sqlite3.connect(self.world.vault_path, isolation_level=None)) as database:
+            database.execute("INSERT INTO object(path, content) VALUES (?, ?)", [path, b"{}"])
+
+    def run_printed_command(self, outcome):
+        command = re.search(r"ansible-playbook keyops\.lifecycle\.(\w+)((?: -e \w+=\w+)+)", outcome.output)
+        assert command, outcome.output
+        return self.run(command[1], **dict(re.findall(r"(\w+)=(\w+)", command[2])))
+
     def absent(self):
         self.item["state"] = "absent"
         return self.play("provision")
@@ -152,6 +165,79 @@ def test_key_is_destroyed_only_for_a_reason(simulation, kind, operation, result)
     if result == "named":
         assert f"the key {site.key_id[:16]}" in outcome.screen
         assert ("destroy_unarchived: true" if operation == "retire" else "state: absent") in outcome.screen
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [
+        "ca",
+        pytest.param("ca_on_token", marks=pytest.mark.needs("softhsm2")),
+        pytest.param("ca_by_certificate", marks=pytest.mark.full),
+        pytest.param("ca_by_issuer", marks=pytest.mark.full),
+        pytest.param("issuer_on_token", marks=[pytest.mark.full, pytest.mark.needs("softhsm2")]),
+    ],
+)
+def test_banned_key_of_a_ca_stays_until_the_printed_command_names_it(simulation, kind):
+    site = HostWithKey(simulation, kind)
+    site.store_empty_note(f"freezes/ban/{site.key_id}")
+    is_replaced = not kind.endswith("_on_token")
+
+    for _night in range(2):
+        outcome = site.play("rotate")
+        assert outcome.succeeded == is_replaced, outcome.message
+        assert f"keyops_compromised_keys={site.key_id}" in outcome.output
+        assert site.key_id in site.list_keys()
+        assert len(site.list_keys()) == (2 if is_replaced else 1)
+
+    assert "is kept" not in site.run_printed_command(outcome).output
+    (remaining,) = site.list_keys()
+    assert remaining != site.key_id
+
+
+@pytest.mark.full
+@pytest.mark.needs("softhsm2")
+@pytest.mark.parametrize("note", ["freezes/ban/{key_id}", "signing/reported/{digest}", "signing/revoked/{digest}"])
+def test_note_does_not_use_the_waiver_of_a_ca_on_a_token(simulation, note):
+    site = HostWithKey(simulation, "ca_on_token")
+    site.item["destroy_unarchived"] = True
+    certificate = x509.load_pem_x509_certificate(Path(site.item["certificate"]).read_bytes())
+    site.store_empty_note(note.format(key_id=site.key_id, digest=certificate.fingerprint(hashes.SHA256()).hex()))
+
+    assert not site.play("rotate", check_mode=True).succeeded
+    outcome = site.play("rotate")
+    assert not outcome.succeeded
+    assert site.list_keys() == {site.key_id}
+
+    site.run_printed_command(outcome)
+    assert site.key_id not in site.list_keys()
+
+
+@pytest.mark.full
+def test_retirement_keeps_the_banned_key_of_a_ca(simulation):
+    site = HostWithKey(simulation, "ca")
+    site.store_empty_note(f"freezes/ban/{site.key_id}")
+
+    assert "destroy_unarchived: true" in site.retire().screen
+    assert site.list_keys() == {site.key_id}
+    assert site.retire_waived().succeeded
+    assert not site.list_keys()
+
+
+@pytest.mark.full
+def test_banned_successor_of_a_ca_stays_until_the_printed_command_names_it(simulation):
+    site = HostWithKey(simulation, "ca")
+    site.item["issuer"] = False  # the successor waits for its certificate
+    site.rotate()
+    (successor,) = site.list_keys() - {site.key_id}
+    site.store_empty_note(f"freezes/ban/{successor}")
+    site.item["issuer"] = "self_signed"
+
+    outcome = site.play("rotate")
+    assert successor in site.list_keys()
+
+    site.run_printed_command(outcome)
+    assert successor not in site.list_keys()
+    assert site.key_id in site.list_keys()
 
 
 @pytest.mark.system

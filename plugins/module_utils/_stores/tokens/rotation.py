@@ -265,6 +265,8 @@ class TokenRotation(RotatingStore):
         if removal.is_waived:
             evidence.append(OperatorRequest(removal.key_id, rotation.item["key"]))
         permit = rotation.authorize_removal(removal, evidence)
+        if permit is None and rotation.is_banned(removal.key_id):
+            raise RotationRefused(removal_reasons.explain_banned_switch(rotation.item["key"], removal.key_id))
         if permit is None:
             raise RotationRefused(removal_reasons.explain_second_label(rotation.item["key"]))
         return permit

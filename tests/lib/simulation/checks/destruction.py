@@ -69,6 +69,8 @@ def _list_items(step: Transition, copy: Copy) -> list[dict]:
 
 
 def _is_banned(step: Transition, copy: Copy) -> bool:
+    if copy.key.is_ca and step.run.playbook != "compromise":
+        return False
     if messages.is_banned_in_mistyped_vault(step, copy.key):
         return True
     return step.after.vault.has(f"freezes/ban/{copy.key.key_id}")

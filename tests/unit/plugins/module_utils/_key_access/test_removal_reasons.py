@@ -27,7 +27,8 @@ KINDS = (
     {"only_signs": True, "is_ca": True},
 )
 RELAYED = {
-    facts.Ban(KEY): [Reason.BANNED] * 3,
+    facts.Ban(KEY): [Reason.BANNED, Reason.BANNED, None],
+    facts.ReportedTheft(KEY): [Reason.BANNED] * 3,
     facts.OperatorRequest(KEY, "/a.key"): [Reason.REQUESTED] * 3,
     facts.AcceptedLoss(KEY, "/a.key"): [Reason.REQUESTED, Reason.REQUESTED, None],
     facts.RecoverableArchive(KEY, SEALED, ("anna", "ben")): [Reason.RECOVERABLE] * 3,
