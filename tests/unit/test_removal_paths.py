@@ -417,7 +417,7 @@ def test_only_the_code_that_checks_a_fact_builds_its_evidence():
 def test_evidence_is_decoded_only_from_the_controllers_relay():
     assert _find_callers("removal_evidence.decode") == {
         ("module_utils/_generation/permits.py", "add_permit"),
-        ("module_utils/_rotation/store.py", "Rotation.authorize_removal"),
+        ("module_utils/_rotation/store.py", "Rotation._read_bans"),
     }
 
 

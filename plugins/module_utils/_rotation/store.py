@@ -85,13 +85,14 @@ class Rotation:
         """Return the permit to destroy an old key, from the host's evidence and what the controller knows; or None."""
         if removal.key_id in self.old_key_facts.get("ca_keys", ()):
             removal = replace(removal, is_ca=True)
-        bans = removal_evidence.decode(self.old_key_facts.get("bans", ()))
-        return key_removal.authorize(removal, [*bans, *evidence])
+        return key_removal.authorize(removal, [*self._read_bans(), *evidence])
 
     def is_banned(self, old_key_id: str) -> bool:
         """Return whether the controller has reported an old key as banned."""
-        bans = removal_evidence.decode(self.old_key_facts.get("bans", ()))
-        return any(ban.key_id == old_key_id for ban in bans)
+        return any(ban.key_id == old_key_id for ban in self._read_bans())
+
+    def _read_bans(self) -> list[removal_evidence.RemovalEvidence]:
+        return removal_evidence.decode(self.old_key_facts.get("bans", ()))
 
     @property
     def location(self) -> str:

@@ -160,16 +160,20 @@ def _dismiss_owners(job: FaultyJob) -> _Notes:
 
 
 def _misdirect_people(job: FaultyJob) -> _Notes:
-    """Give one person a foreign file, one a foreign address, and one a foreign certificate."""
+    """Give three people a foreign file, address and certificate, respectively, and invent a fourth."""
     job.store("known_certificate")
     notes = job.read_latest("person")
-    first, second, third = (note["person"] for note in notes.values())
+    first, second, third = sorted((note["person"] for note in notes.values()), key=lambda person: person["id"])
     first["deliveries"][-1].update(file=str(job.foreign_file), waiting=[str(job.foreign_file)])
     second.update(addresses=[FOREIGN_ADDRESS], written_addresses=[FOREIGN_ADDRESS])
     for key in third["deliveries"][-1]["keys"]:
         if key["usage"] == "key_agreement":
             key.update(key_id=job.foreign_id, digest=job.foreign_digest)
     yield from notes.items()
+    yield (
+        f"signing/person/{_hash('foreign')[:32]}",
+        {"format": "keyops-person/2", "person": {**second, "id": "foreign"}},
+    )
 
 
 def _hold_request(job: FaultyJob) -> _Notes:

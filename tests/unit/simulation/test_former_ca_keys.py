@@ -125,6 +125,7 @@ def test_a_stolen_key_is_revoked_under_each_key_of_the_ca(site):
 
 
 def test_a_banned_former_key_signs_nothing(site):
+    site.root["old_keys"] = "keep"
     site.replace_ca_key()
     site.play("compromise", keyops_compromised_keys=[site.first_id], keyops_reason="stolen")
     (row,) = site.revoke(site.first_leaf)["results"]

@@ -45,7 +45,7 @@ def share_token(simulation):
     for host in (user, leaver):
         host.add_token(token)
         host.add_item(TOKEN_CA_KEY)
-        host.add_item(TOKEN_DECRYPTION_KEY)["archive"] = False
+        host.add_item(TOKEN_DECRYPTION_KEY).update(archive=False, require_receipt=False)
     succeed(simulation, "provision")
     for item in leaver.items.values():
         item.update(state="absent", destroy_unarchived=True)
@@ -53,20 +53,23 @@ def share_token(simulation):
 
 
 def add_ca_and_people(simulation, host):
-    """Give a host a root and two decryption keys. The root certifies three people, whose files wait."""
+    """Give a host a root and two decryption keys. The root certifies three people, and two of their files wait."""
     world = simulation.world
     root = host.add_item(ROOT_KEY)
     authority = {"host": host.name, "key": root["key"], "certificate": root["certificate"], "days": 90}
     world.variables["keyops_trusted_roots"] = [{"host": host.name, "certificate": root["certificate"]}]
     host.add_item("backup")
-    host.add_item("alice")["archive"] = False
+    host.add_item("alice").update(archive=False, require_receipt=False)
     succeed(simulation, "provision")
 
     staff = world.add_staff()
     staff.station.variables["keyops_issuer"] = {"authority": authority}
     for _person in range(3):
-        staff.hire()
+        last = staff.hire()
     succeed(simulation, "people")
+    staff.take(last)
+    succeed(simulation, "people")
+    assert staff.list_waiting("certificates")
     return staff
 
 
