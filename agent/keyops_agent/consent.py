@@ -108,7 +108,7 @@ def _choose_codes(question: Question) -> Sequence[tuple[str, str]]:
     # A script for 1.5.0 pipes a fixed sequence of answers, which another prompt would shift.
     print_lines(
         "Warning: the input is not a terminal, so the officer's code is not checked, and nothing proves that the "
-        "officer asks for this. To check it, answer this letter in a terminal."
+        "officer asks for this. Leave that code out of piped answers. To check it, answer this letter in a terminal."
     )
     return question.codes
 

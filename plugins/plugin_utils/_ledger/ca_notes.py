@@ -20,7 +20,7 @@ from ...module_utils._keys import identity
 from ...module_utils._usage import certificate_reading
 from .._vault.contract import Vault
 from .._vault.open import EmptyVault
-from . import certificate_chains, signing_register
+from . import certificate_chains, signing_register, standing
 from .entries import key_notes, revoked_cas
 from .entries.key_notes import KnownCertificate
 
@@ -42,6 +42,16 @@ def record_stolen(
     public_keys += signing_register.read_public_keys(vault, registered)
     if public_keys:
         _record(vault, public_keys, list_stored())
+
+
+def record_banned(vault: Vault, certificates: Mapping[str, bytes]) -> None:
+    """Note the banned CAs among some keys, which are given as DER certificates by key ID."""
+    ca_ids = [key_id for key_id, certificate in certificates.items() if is_ca(certificate)]
+    if not ca_ids:
+        return
+    banned = standing.find_banned(vault, ca_ids)
+    of_banned = [certificates[key_id] for key_id in banned]
+    record_stolen(vault, banned, of_banned, lambda: key_notes.iterate_certificates(vault))
 
 
 def record_reported(

@@ -36,7 +36,7 @@ from .._ansible.managed_host import KeyJob, ManagedHost
 from .._ansible.outcomes import Outcome
 from .._archive import confirmed_archives, lost_keys
 from .._archive.confirmed_archives import ConfirmedArchives
-from .._ledger import host_claims, records, standing
+from .._ledger import ca_notes, host_claims, records, standing
 from .._ledger.entries import ca_chains, key_notes, token_users
 from .._ledger.records import RevisionsByKey
 from .._log import rotation_events
@@ -182,6 +182,7 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
         if host.check_mode or not to_switch:
             predicted = [_predict_row(row) for row in rows]
             return replace(Switched.of_reply(reply), changed=bool(to_switch), rows=predicted, diff=diff)
+        _index_banned_cas(job, ready)
         switch_reply = job.call(protocol.SWITCH, request)
         results = rotation_rows.check_result_rows(job.items, switch_reply)
 
@@ -196,6 +197,18 @@ def _switch(job: Switching, reply: _InspectionReply, rows: list[CheckedRow]) -> 
         _show_recipients(job, changed, revisions)
         outcome = outcome.add_warnings(location_warnings)
     return outcome
+
+
+def _index_banned_cas(job: Switching, rows: Sequence[CheckedRow]) -> None:
+    """Finish the bans of these CAs' keys, so that what they have certified is replaced too.
+
+    Members stop trusting a banned root once it has a successor. ``compromise`` indexes the keys that it names, but a
+    stray ban or an interrupted run leaves no index.
+    """
+    unnamed = [row for row in rows if row["key_id"] not in job.stolen]
+    certificates = {str(row["key_id"]): bytes.fromhex(row["leaf"]) for row in unnamed if row["leaf"]}
+    if job.host.vault:
+        ca_notes.record_banned(job.host.vault, certificates)
 
 
 def _check_old_keys(job: Switching, rows: Sequence[CheckedRow]) -> list[RemovalEvidence]:

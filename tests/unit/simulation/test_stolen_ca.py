@@ -18,6 +18,8 @@ from plays import story
 from simulation.player import playbooks
 from simulation.player.runs import Run
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.sqlite import SqliteVault
+
 pytestmark = pytest.mark.system
 
 
@@ -224,3 +226,23 @@ def test_the_audit_names_a_certificates_own_revocation_before_that_of_its_ca(tmp
 
     report = (site.fleet.directory / "keyops-audit" / "report.html").read_text()
     assert "www.pem is revoked" in report
+
+
+def test_a_stray_ban_of_the_root_leaves_a_chain_that_members_trust(tmp_path):
+    site = TwoTiers(tmp_path)
+    roots = site.fleet.directory / "web1/roots.pem"
+    site.leaf["ca_file"] = str(roots)
+    site.fleet.hosts["web1"]["keyops_trusted_roots"] = [{"host": "ca1", "certificate": site.root["certificate"]}]
+    site.succeed("provision")
+    banned_id = compute_key_id(Path(site.root["key"]).read_bytes())
+    with SqliteVault(str(site.scene.vault_path)) as vault:
+        vault.create({f"freezes/ban/{banned_id}": b"{}"})
+
+    first = site.play("rotate")
+    if not first.succeeded:  # the service's CSR may reach the intermediate before its new certificate does
+        assert "repeat this run" in first.message
+        site.succeed("rotate")
+
+    assert Path(f"{site.root['key']}.{banned_id[:16]}").exists()
+    chain = site.leaf["certificate"]
+    assert openssl("verify", "-CAfile", str(roots), "-untrusted", chain, chain).endswith(b": OK\n")
