@@ -30,14 +30,22 @@ def test_files_are_mailed_once_and_ldap_follows_the_address_book(office: Office)
     directory = office.directory
     book = office.people_dir / "certificates"
     foreign = read_certificate(office.repository, "helpdesk.pem")
+    for number in range(500):  # OpenLDAP's default limit
+        directory.add_person(f"other{number}", f"other{number}@example.com")
     directory.add_person("anna", "Anna@example.com", foreign)
     directory.add_person("ben", "ben@example.com")
     anna = ["1001", "Anna Berg", "anna@example.com", "mobile"]
     zoe = ["1003", NAME_WITH_SYNTAX, ADDRESS_WITH_SYNTAX, "", ""]
     mistake = ["1004", "Dan Eddy", "no address", "", ""]
 
-    # Neither a wrong row nor a refused recipient stops the other mail.
+    # A relay that does not answer is not tried for each file.
     write_staff(office, [*anna, ""], zoe, mistake)
+    office.sink.hangs_up = True
+    assert "1 more were not tried" in office.run_nightly(fails=True)
+    assert office.sink.connections == 2
+    office.sink.hangs_up = False
+
+    # Neither a wrong row nor a refused recipient stops the other mail.
     office.sink.refused.add("anna@example.com")
     assert "mailbox unavailable" in office.run_nightly(fails=True)
     assert len(office.save_attachments(ADDRESS_WITH_SYNTAX)) == 1
@@ -61,8 +69,13 @@ def test_files_are_mailed_once_and_ldap_follows_the_address_book(office: Office)
 
     write_staff(office, [*anna, "2020-01-31"], zoe)
     office.run_nightly()
+    assert len(office.read_crl()) == 2
     assert directory.read_certificates("anna") == {foreign}
     assert directory.read_certificates("Zoë") == {read_certificate(book, "1003_*encryption*")}
 
     assert "changed=0" in office.run_nightly()
     assert office.sink.mailboxes == {}
+
+    limited = "cn=limited,dc=example,dc=com"
+    directory.add_account(limited)
+    assert "size.prtotal=unlimited" in office.run_nightly("-e", f"ldap_bind_dn={limited}", fails=True)

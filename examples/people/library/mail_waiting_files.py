@@ -22,6 +22,10 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
+TIMEOUT_SECONDS = 60
+MAX_RELAY_FAILURES = 2
+#: The relay has answered, and may accept the next message.
+REFUSALS = (smtplib.SMTPRecipientsRefused, smtplib.SMTPSenderRefused, smtplib.SMTPDataError)
 OPTIONS = {
     "table": {"type": "path", "required": True},
     "relay": {"required": True},
@@ -30,6 +34,10 @@ OPTIONS = {
     "subject": {"required": True},
     "body": {"required": True},
 }
+
+
+class RelayError(Exception):
+    """The relay is unreachable, silent or untrusted."""
 
 
 def send(file: Path, address: str, options: dict[str, Any]) -> None:
@@ -44,9 +52,22 @@ def send(file: Path, address: str, options: dict[str, Any]) -> None:
     message["Message-ID"] = make_msgid()
     message.set_content(options["body"])
     message.add_attachment(file.read_bytes(), maintype="application", subtype="x-pkcs12", filename=file.name)
-    with smtplib.SMTP(options["relay"], options["port"], timeout=60) as relay:
-        relay.starttls(context=ssl.create_default_context())
-        relay.send_message(message, to_addrs=[recipient.addr_spec])
+    try:
+        with smtplib.SMTP(options["relay"], options["port"], timeout=TIMEOUT_SECONDS) as relay:
+            relay.starttls(context=ssl.create_default_context())
+            relay.send_message(message, to_addrs=[recipient.addr_spec])
+    except REFUSALS:
+        raise
+    except OSError as error:
+        raise RelayError(error) from error
+
+
+def list_waiting(table: Path) -> list[tuple[Path, str]]:
+    """Return each file with its address, unless it was taken after the table was written."""
+    waiting = []
+    for delivery in json.loads(table.read_bytes()):
+        waiting += [(file, delivery["email"]) for file in map(Path, delivery["files"]) if file.exists()]
+    return waiting
 
 
 def main() -> None:
@@ -58,18 +79,24 @@ def main() -> None:
 
     mailed = []
     problems = []
-    for delivery in json.loads(table.read_bytes()):
-        for file in map(Path, delivery["files"]):
-            if not file.exists():  # it was taken after the table was written
-                continue
-            try:
-                if not module.check_mode:
-                    send(file, delivery["email"], module.params)
-                    file.unlink()
-                mailed.append(file.name)
-            except (OSError, ValueError) as error:
-                problems.append(f"{file.name}: {error}")
+    relay_failures = 0  # in a row
+    waiting = list_waiting(table)
+    while waiting and relay_failures < MAX_RELAY_FAILURES:
+        file, address = waiting.pop(0)
+        try:
+            if not module.check_mode:
+                send(file, address, module.params)
+                file.unlink()
+            mailed.append(file.name)
+            relay_failures = 0
+        except RelayError as error:
+            problems.append(f"{file.name}: {error}")
+            relay_failures += 1
+        except (OSError, ValueError) as error:
+            problems.append(f"{file.name}: {error}")
 
+    if waiting:
+        problems.append(f"{len(waiting)} more were not tried. Check the relay {module.params['relay']}")
     if problems:
         module.fail_json("These files wait for the next run: " + "; ".join(problems), changed=bool(mailed))
     module.exit_json(changed=bool(mailed), mailed=mailed)

@@ -19,6 +19,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
 ATTRIBUTE = "usercertificate;binary"
+SIZE_LIMIT_EXCEEDED = 4  # RFC 4511 section 4.1.9
 OPTIONS = {
     "directory": {"type": "path", "required": True},
     "issuers": {"type": "list", "elements": "str", "required": True},
@@ -56,7 +57,15 @@ def read_entries(module: AnsibleModule, login: list[str]) -> list[dict[str, list
     """Return the attributes of all entries that have an address or a certificate."""
     command = ["ldapsearch", *login, "-LLL", "-o", "ldif-wrap=no", "-E", "pr=500/noprompt", "-b", module.params["base"]]
     command += ["(|(mail=*)(userCertificate=*))", "mail", ATTRIBUTE]
-    output = module.run_command(command, check_rc=True)[1]
+    status, output, error = module.run_command(command)
+    if status == SIZE_LIMIT_EXCEEDED:
+        module.fail_json(
+            "Nothing was published or removed, because the server does not list all entries. In OpenLDAP, give "
+            f"{module.params['bind_dn']} the limit size.prtotal=unlimited in the database's olcLimits."
+        )
+    if status != 0:
+        module.fail_json(f"Nothing was published or removed, because ldapsearch has failed: {error.strip()}")
+
     entries = []
     for line in output.split("\n"):
         if not line or line.startswith("#"):

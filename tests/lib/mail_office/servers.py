@@ -26,6 +26,7 @@ from vaults.openbao_cluster import wait
 LDAP_URL = "ldap://127.0.0.1"
 LDAP_BASE = "ou=people,dc=example,dc=com"
 _PUBLISHER = "cn=publisher,dc=example,dc=com"
+_ADMINISTRATOR = "cn=admin,dc=example,dc=com"
 _CLONE_NEWNET = 0x40000000
 _SLAPD_CONF = """\
 include /etc/ldap/schema/core.schema
@@ -36,8 +37,13 @@ moduleload back_mdb
 database mdb
 suffix dc=example,dc=com
 directory {directory}
-rootdn {publisher}
+dbnosync
+rootdn {administrator}
 rootpw {password}
+access to attrs=userPassword by anonymous auth
+access to attrs=userCertificate by dn.exact="{publisher}" write by * read
+access to * by * read
+limits dn.exact="{publisher}" size.prtotal=unlimited
 """
 
 
@@ -78,7 +84,7 @@ def serve(command: list[str | Path], port: int, home: Path, **variables: str) ->
 
 
 class Directory:
-    """A slapd that everyone may read."""
+    """A slapd that everyone may read. The publisher has only the rights and the limit that the README names."""
 
     def __init__(self, home: Path, cleanup: ExitStack) -> None:
         home.mkdir()
@@ -86,10 +92,15 @@ class Directory:
         self.password_file = home / "password"
         self.password_file.touch(0o600)
         self.password_file.write_text(password)
-        (home / "slapd.conf").write_text(_SLAPD_CONF.format(directory=home, publisher=_PUBLISHER, password=password))
+        accounts = {"administrator": _ADMINISTRATOR, "publisher": _PUBLISHER, "password": password}
+        (home / "slapd.conf").write_text(_SLAPD_CONF.format(directory=home, **accounts))
         cleanup.enter_context(serve(["slapd", "-d", "256", "-f", home / "slapd.conf", "-h", LDAP_URL], 389, home))
         self._add("dn: dc=example,dc=com", "objectClass: domain")
         self._add(f"dn: {LDAP_BASE}", "objectClass: organizationalUnit")
+        self.add_account(_PUBLISHER)
+
+    def add_account(self, dn: str) -> None:
+        self._add(f"dn: {dn}", "objectClass: person", "sn: account", f"userPassword: {self.password_file.read_text()}")
 
     def add_person(self, name: str, address: str, *certificates: bytes) -> None:
         values = [f"userCertificate;binary:: {b64encode(der).decode()}" for der in certificates]
@@ -103,7 +114,7 @@ class Directory:
         return {b64decode(value) for value in re.findall(r"userCertificate;binary:: (.+)", output)}
 
     def _add(self, *lines: str) -> None:
-        command = ["ldapadd", "-x", "-H", LDAP_URL, "-D", _PUBLISHER, "-y", self.password_file]
+        command = ["ldapadd", "-x", "-H", LDAP_URL, "-D", _ADMINISTRATOR, "-y", self.password_file]
         subprocess.check_output(command, input="\n".join(lines) + "\n", text=True)
 
 
@@ -116,6 +127,8 @@ class MailSink(socketserver.ThreadingTCPServer):
         super().__init__(("127.0.0.1", 25), _SmtpSession)
         self.mailboxes: dict[str, list[bytes]] = {}
         self.refused: set[str] = set()
+        self.hangs_up = False
+        self.connections = 0
         home.mkdir()
         self.certificate = home / "tls.pem"
         names = ("-subj", "/CN=relay", "-addext", "subjectAltName=IP:127.0.0.1")
@@ -132,6 +145,9 @@ class _SmtpSession(socketserver.StreamRequestHandler):
     server: MailSink
 
     def handle(self) -> None:
+        self.server.connections += 1
+        if self.server.hangs_up:
+            return
         recipients = []
         self._reply("220 sink")
         while line := self.rfile.readline().decode():
