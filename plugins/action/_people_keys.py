@@ -19,7 +19,7 @@ from ..plugin_utils._ansible.lifecycle_action import LifecycleAction
 from ..plugin_utils._archive.vault_guard import StationVaultGuard
 from ..plugin_utils._tasks._people_keys import run
 
-_READ_LATER = ("people", "columns", "keys", "issuer", "page_text", "trusted_roots")
+_READ_LATER = ("people", "columns", "domains", "keys", "issuer", "page_text", "trusted_roots")
 _OWN_STEPS = (protocol.INSPECT.name, protocol.PACK.name, protocol.CHANGE.name, MATCH_VAULT.name)
 #: The station gets neither the list nor the issuers.
 _STATION_OPTIONS = {name: ARGUMENT_SPEC[name] for name in ("state_dir", "directory")}

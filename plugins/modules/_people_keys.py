@@ -21,6 +21,9 @@ options:
   columns:
     description: The variable C(keyops_people_columns).
     type: raw
+  domains:
+    description: The variable C(keyops_people_domains).
+    type: raw
   keys:
     description: The variable C(keyops_people_keys).
     type: list
@@ -181,6 +184,7 @@ ARGUMENT_SPEC = {
     **_options.POLICY,
     "people": {"type": "raw"},
     "columns": {"type": "raw"},
+    "domains": {"type": "raw"},
     "keys": _options.DECLARED_KEYS["keys"],
     "issuer": _options.DECLARED_KEYS["issuer"],
     "passwords_to": {"type": "str", "no_log": False},

@@ -1,5 +1,6 @@
 ---
 keyops_people: staff.csv
+keyops_people_domains: [example.com]
 keyops_people_dir: /srv/people
 keyops_people_passwords_to: helpdesk.pem
 keyops_trusted_roots: [ca.pem]

@@ -106,6 +106,7 @@ class Options(RecoveryGroupOptions, StateDirOptions, PolicyOptions):
 
     people: object
     columns: object
+    domains: object
     keys: list[dict[str, Any]] | None
     issuer: object
     passwords_to: str | None

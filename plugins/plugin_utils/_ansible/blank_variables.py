@@ -22,7 +22,7 @@ _MAY_BE_BLANK = """
     deposit_receipt deposits destruction_certificate dismiss_bans drill_folder duty expires_in find former_host group
     hand_over_without_asking host_is_gone import_report issuer known_log_problems known_lost_heads letters_dir
     lift_without_asking people_add_device people_confirm people_page_text people_profile
-    people_departures people_dir people_lost_device people_new_device people_passwords_to
+    people_departures people_dir people_domains people_lost_device people_new_device people_passwords_to
     people_resend policy predecessor proof_sample rebuilt receipts recipient_file recover_into recover_keys
     report_metrics_file report_title request_all request_destination request_email request_file returned revoke_first
     revoked_by_hand rotate_before state_dir status_file unfreeze vault_copy wheels write_off

@@ -16,7 +16,7 @@ from .._certificates.due_reasons import Check, Reason
 from .._certificates.key_facts import Criteria
 from .._ledger.archive_defects import ArchiveDefect
 from .._ledger.person import CESSATION, Cause, DeliveredKey, Delivery, Person, Revocation, Stage
-from . import file_names
+from . import file_names, mail_domains
 from .logins import has_same_upn
 from .plan_inputs import Observed, Wanted
 from .row_changes import has_same_names
@@ -163,13 +163,17 @@ def _is_outdated(person: Person, delivery: Delivery, wanted: Wanted) -> bool:
         return set(delivery.addresses[:1]).isdisjoint(person.addresses)
     # The CSR has the written addresses, which may differ from the list's only in case and order.
     written = {address.lower() for address in delivery.written_addresses or delivery.addresses}
+    if delivery.has_file:  # nothing more is certified, and outside addresses alone are no reason for new keys
+        written = set(mail_domains.select(written, wanted.staff.domains))
     return written != set(person.addresses) or _has_former_names(person, delivery, delivery.entries, wanted)
 
 
 def _has_former_names(person: Person, delivery: Delivery, entries: Iterable[str], wanted: Wanted) -> bool:
     """Return whether a delivery's certificates for these entries no longer describe the person."""
     has_login = not wanted.login_entries.isdisjoint(entries)
-    return not has_same_names(delivery, person) or (has_login and not has_same_upn(delivery, person))
+    return not has_same_names(delivery, person, wanted.staff.domains) or (
+        has_login and not has_same_upn(delivery, person)
+    )
 
 
 def apply_changed_entries(person: Person, wanted: Wanted, observed: Observed) -> Person:

@@ -89,6 +89,7 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
 
     listed = {row.normalized_id for row in wanted.staff.rows}
     listed.update(normalize(mistake.person_id) for mistake in wanted.staff.mistakes)
+    listed.update(map(normalize, wanted.staff.outsiders))
 
     plans = {}
     vanished = []

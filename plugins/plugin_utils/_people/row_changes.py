@@ -20,7 +20,7 @@ from ...module_utils._remedies import offer
 from .._ledger.owner_spellings import normalize
 from .._ledger.people import People
 from .._ledger.person import Cause, Delivery, Person
-from . import logins
+from . import logins, mail_domains
 from .identities import has_left
 from .staff_list import Row, StaffList
 
@@ -75,7 +75,7 @@ def classify(
         if person is None:
             change = RowChange(Kind.LEAVES if has_left(row, today) else Kind.JOINS, row, comparison.warn_of_rehire(row))
         else:
-            change = _classify_known(person, row, today, staff.has_departures)
+            change = _classify_known(person, row, today, staff)
             change = _compare_stations(person, change, other_stations, is_confirmed=person_id in confirmed)
         if person_id in mixed and person_id not in confirmed:
             change = RowChange(Kind.MIXED, row, mixed[person_id])
@@ -83,9 +83,12 @@ def classify(
     return changes
 
 
-def has_same_names(first: Person | Delivery | Row, second: Person | Delivery | Row) -> bool:
-    """Return whether the certificates for one would serve the other. Neither case nor order matters."""
-    return _is_namesake(first, second) and set(first.addresses) == set(second.addresses)
+def has_same_names(
+    first: Person | Delivery | Row, second: Person | Delivery | Row, domains: Collection[str] = ()
+) -> bool:
+    """Return whether the certificates for one would serve the other, ignoring case, order and other mail domains."""
+    differing = set(first.addresses) ^ set(second.addresses)
+    return _is_namesake(first, second) and not mail_domains.select(differing, domains)
 
 
 def _is_namesake(first: Person | Delivery | Row, second: Person | Delivery | Row) -> bool:
@@ -97,15 +100,15 @@ def _fold(name: str) -> str:
     return name.upper().casefold()
 
 
-def _classify_known(person: Person, row: Row, today: datetime.date, has_departures: bool) -> RowChange:
+def _classify_known(person: Person, row: Row, today: datetime.date, staff: StaffList) -> RowChange:
     if has_left(row, today):
         return RowChange(Kind.UNCHANGED if person.left else Kind.LEAVES, row)
-    if person.left and (row.is_cut_off or not has_departures):
+    if person.left and (row.is_cut_off or not staff.has_departures):
         return RowChange(Kind.STAYS_AWAY, replace(row, left=datetime.date.min))
     if person.left:
         warning = f"{person.id} had left on {person.left}, and returns with new keys. If that is wrong, correct the row"
         return RowChange(Kind.RETURNS, row, warning)
-    if not has_same_names(person, row):
+    if not has_same_names(person, row, staff.domains):
         return RowChange(Kind.CHANGED, row, _warn_of_former_upn(person, row))
     if not logins.has_same_upn(person, row):
         return RowChange(Kind.NEW_UPN, row, _warn_of_former_upn(person, row))

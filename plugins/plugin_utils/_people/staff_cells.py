@@ -13,11 +13,12 @@ import datetime
 import re
 import unicodedata
 from collections.abc import Collection
+from typing import NamedTuple
 
 from ...module_utils._errors import OptionError
 from ...module_utils._formats.names import escape_controls
 from .._items import purpose_names
-from . import staff_dates
+from . import mail_domains, staff_dates
 from .profiles import PROFILES
 
 #: ub-common-name (RFC 5280 appendix A.1). Some CAs count bytes.
@@ -50,6 +51,14 @@ _GONE = ("inactive", "disabled", "deactivated", "suspended", "archived", "termin
 _ACCOUNT_DISABLED = 0x2
 #: Export-Csv writes a question mark for a letter outside ASCII, and csvde the whole name in hexadecimal.
 _LOST_LETTERS = re.compile(r"\?|X'[0-9a-fA-F]+'")
+
+
+class Addresses(NamedTuple):
+    """A row's ``valid`` addresses, the firm's ``own`` among them, and the ``outside`` ones, which may be invalid."""
+
+    valid: tuple[str, ...]
+    own: tuple[str, ...]
+    outside: tuple[str, ...]
 
 
 def list_values(cell: object) -> list[object]:
@@ -86,7 +95,7 @@ def is_garbled(name: str) -> bool:
         return False
 
 
-def read_addresses(*cells: object) -> tuple[str, ...]:
+def read_addresses(*cells: object, domains: Collection[str] = ()) -> Addresses:
     """Return the distinct addresses, in the form that certificates have. One marked ``SMTP:`` is first."""
     texts = [text for cell in cells for text in _read_texts("email", cell)]
     words = []
@@ -102,20 +111,22 @@ def read_addresses(*cells: object) -> tuple[str, ...]:
         address = purpose_names.parse_address(_ADDRESS_PREFIX.sub("", word))
         if address and "." in address.value.partition("@")[2] and len(address.value) <= _MAX_ADDRESS_LENGTH:
             addresses.setdefault(address.value.lower(), address.value)
-        else:
+        elif not mail_domains.is_outside(word, domains):
             invalid.append(repr(word[:_MAX_ADDRESS_LENGTH]))
     if invalid:
         raise OptionError(
             f"email: a certificate cannot have {', '.join(invalid)}; write name@example.com, with only ASCII before "
             "the @, and separate addresses with semicolons"
         )
-    return tuple(addresses.values())
+    outside = {_ADDRESS_PREFIX.sub("", word).lower() for word in words if mail_domains.is_outside(word, domains)}
+    valid = tuple(addresses.values())
+    return Addresses(valid, mail_domains.select(valid, domains), tuple(sorted(outside)))
 
 
-def read_left(cell: object, notations: Collection[staff_dates.Notation]) -> datetime.date | None:
-    """Return the date of the departure, if there is one."""
+def read_left(cell: object, notations: Collection[staff_dates.Notation]) -> list[datetime.date]:
+    """Return each date that the cell may mean."""
     text = _read_single("left", cell)
-    return staff_dates.parse(text, notations) if text else None
+    return staff_dates.parse(text, notations) if text else []
 
 
 def read_is_gone(column: str, cell: object, has_flags: bool) -> bool:

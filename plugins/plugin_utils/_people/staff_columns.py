@@ -23,6 +23,11 @@ REQUIRED = ("id", "name", "email")
 STATUSES = ("enabled", "disabled")
 DEPARTURES = ("left", *STATUSES)
 _ALL = (*REQUIRED, *DEPARTURES, "former_owners", "profile", "upn")
+#: The only key of the mapping that is not a column.
+DATE_ORDER = "date_order"
+DAY_FIRST = "day_first"
+_DATE_ORDERS = (DAY_FIRST, "month_first")
+_KEYS = (*_ALL, DATE_ORDER)
 _JOINABLE = ("name", "email")
 _MAX_LISTED_HEADERS = 60
 _MAX_HEADER_LENGTH = 100
@@ -79,8 +84,12 @@ def read_mapping(written: object) -> Columns:
 
     mapping = {}
     for column, value in written.items():
-        if column not in _ALL:
-            raise OptionError(f"{VARIABLE}: {column!r} is not one of {', '.join(_ALL)}; write, for example, id: HEADER")
+        if column not in _KEYS:
+            raise OptionError(
+                f"{VARIABLE}: {column!r} is not one of {', '.join(_KEYS)}; write, for example, id: HEADER"
+            )
+        if column == DATE_ORDER and value not in _DATE_ORDERS:
+            raise OptionError(f"{VARIABLE}: {DATE_ORDER} must be {' or '.join(_DATE_ORDERS)}")
         headers = tuple(value) if isinstance(value, (list, tuple)) else (value,)
         is_text = all(isinstance(header, str) and header.strip() for header in headers)
         if not is_text or (column in REQUIRED and not headers):

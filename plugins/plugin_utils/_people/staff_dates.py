@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import datetime
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
 from ...module_utils._errors import OptionError
@@ -66,23 +66,42 @@ def find_notations(texts: Iterable[str]) -> set[Notation]:
     return notations
 
 
-def parse(text: str, notations: Collection[Notation]) -> datetime.date | None:
-    """Return the date in a cell of a column with these notations, or None for "no end", or raise OptionError."""
+def list_notations(is_day_first: bool) -> set[Notation]:
+    """Return the notations of a declared order."""
+    return {Notation(separator, is_day_first) for separator in "-/."}
+
+
+def parse(text: str, notations: Collection[Notation]) -> list[datetime.date]:
+    """Return a cell's sorted readings in a column with these notations, or raise OptionError. "No end" has none."""
     day = _strip_time(text)
     if _NO_END.fullmatch(day):
-        return None
-    readings = _list_readings(day, notations)
+        return []
+    readings = sorted(_list_readings(day, notations))
     if not readings:
         raise OptionError(f"left: {text!r} is not a date with a year of four digits; {_REMEDY}")
-    if len(readings) > 1:
-        raise OptionError(f"left: {text!r} is ambiguous; write {' or '.join(map(str, sorted(readings)))}")
-
-    date = readings.pop()
-    if _CALENDAR_START.fullmatch(date.isoformat()):
-        return None
-    if date.year < _FIRST_YEAR:
+    if _CALENDAR_START.fullmatch(readings[0].isoformat()):
+        return []
+    if readings[0].year < _FIRST_YEAR:
         raise OptionError(f"left: {text!r} looks like a placeholder for no date; {_REMEDY}")
-    return date
+    return readings
+
+
+def select_last_day(readings: Sequence[datetime.date], is_gone: bool, today: datetime.date) -> datetime.date | None:
+    """Return a person's last day, if any. ``is_gone`` is whether their status shows a departure.
+
+    Raises:
+        OptionError: The readings differ, and the person may not have left yet.
+    """
+    latest = max(readings, default=None)
+    if is_gone:
+        yesterday = today - datetime.timedelta(days=1)
+        return min(latest or yesterday, yesterday)
+    if len(readings) > 1 and max(readings) >= today:
+        raise OptionError(
+            f"left: the date is ambiguous; write {' or '.join(map(str, readings))}. If all dates of the column have "
+            "one order, set date_order to day_first or month_first in keyops_people_columns"
+        )
+    return latest
 
 
 def _strip_time(text: str) -> str:

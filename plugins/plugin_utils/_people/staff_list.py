@@ -5,6 +5,7 @@
 """Read ``keyops_people``: a CSV file on the controller, or a list of dictionaries.
 
 - A person with a mistake has no row, and blocks no other person. All mistakes are reported at once.
+- With mail domains, other addresses are left out, and so are rows without any. A departure is never left out.
 - Other columns may be confidential, so no message quotes their cells.
 """
 
@@ -21,7 +22,7 @@ from ...module_utils._errors import FileError, OptionError
 from ...module_utils._formats import names, times
 from .._ansible import controller_paths
 from .._ledger import owner_spellings
-from . import staff_cells, staff_columns, staff_dates, staff_sources
+from . import mail_domains, staff_cells, staff_columns, staff_dates, staff_sources
 from .staff_sources import Record
 
 _VARIABLE = "keyops_people"
@@ -43,6 +44,7 @@ class Row:
         profile: Empty for the list's default.
         upn: The user principal name, if that column is mapped and filled in.
         is_cut_off: Whether the file seems to end within this row, so that a missing date means nothing.
+        outside_addresses: Those that were left out, because they are not in the firm's domains.
     """
 
     id: str
@@ -54,6 +56,7 @@ class Row:
     written_addresses: tuple[str, ...] = field(default=(), compare=False)
     upn: str = ""
     is_cut_off: bool = False
+    outside_addresses: tuple[str, ...] = field(default=(), compare=False)
 
     @property
     def normalized_id(self) -> str:
@@ -75,15 +78,19 @@ class StaffList:
 
     Attributes:
         has_departures: False if the list lacks a column for them, so that a missing date means nothing.
+        domains: The firm's mail domains, if they are declared.
+        outsiders: For each row that was left out for lack of an address in them, its ID as written, or else its line.
     """
 
     rows: Sequence[Row]
     mistakes: Sequence[Mistake]
     warnings: Sequence[str]
     has_departures: bool = True
+    domains: Collection[str] = ()
+    outsiders: Sequence[str] = ()
 
 
-def read(source: object, columns: object = None) -> StaffList:
+def read(source: object, columns: object = None, domains: Collection[str] = ()) -> StaffList:
     """Return the people and the mistakes, given the values of ``keyops_people`` and ``keyops_people_columns``.
 
     Raises:
@@ -104,18 +111,24 @@ def read(source: object, columns: object = None) -> StaffList:
         raise OptionError(f"{label}: {error}") from None
 
     today = times.now().date()
-    rows, mistakes = _check_records(content.records, _build_readers(content.records, mapping), today)
+    readers = _build_readers(content.records, mapping, domains)
+    rows, mistakes, outsiders = _check_records(content.records, readers, today, has_domains=bool(domains))
     present = [row for row in rows if row.left is None or row.left >= today]
     warnings = [f"{label}: {warning}" for warning in (*content.warnings, *_warn_of_names(present))]
-    return StaffList(rows, mistakes, warnings, content.has_departures)
+    if outsiders and not present and not mistakes:
+        warnings.append(f"{label}: nobody who stays has an address in {mail_domains.VARIABLE}; check its spelling")
+    return StaffList(rows, mistakes, warnings, content.has_departures, domains, outsiders)
 
 
-def _build_readers(records: Sequence[Record], mapping: staff_columns.Columns) -> _Readers:
+def _build_readers(records: Sequence[Record], mapping: staff_columns.Columns, domains: Collection[str]) -> _Readers:
     notations = staff_dates.find_notations(str(value) for record in records for value in record.list_values("left"))
+    if order := mapping.get(staff_columns.DATE_ORDER):
+        # The proven notations stay, so that a declaration which the column contradicts decides nothing.
+        notations |= staff_dates.list_notations(is_day_first=staff_columns.DAY_FIRST in order)
     readers: _Readers = {
         "id": staff_cells.read_id,
         "name": staff_cells.read_name,
-        "email": staff_cells.read_addresses,
+        "email": partial(staff_cells.read_addresses, domains=domains),
         "left": partial(staff_cells.read_left, notations=notations),
         "former_owners": staff_cells.read_former_owners,
         "profile": staff_cells.read_profile,
@@ -144,51 +157,74 @@ def _warn_of_names(rows: Collection[Row]) -> list[str]:
 
 
 def _check_records(
-    records: Sequence[Record], readers: _Readers, today: datetime.date
-) -> tuple[list[Row], list[Mistake]]:
+    records: Sequence[Record], readers: _Readers, today: datetime.date, has_domains: bool
+) -> tuple[list[Row], list[Mistake], list[str]]:
+    """Return the rows, the mistakes and the outsiders."""
     places_by_id: dict[str, list[str]] = defaultdict(list)
     for record in records:
         places_by_id[owner_spellings.normalize(record.written_id)].append(record.place)
 
     rows = []
     mistakes = []
+    outsiders = []
     for record in records:
-        row, problems = _parse_record(record, readers, today)
+        row, problems = _parse_record(record, readers, today, has_domains)
         places = places_by_id[owner_spellings.normalize(record.written_id)]
         if record.written_id and len(places) > 1:
             problems.append(f"id: it is in {names.join_first(places, _MAX_LISTED)}; keep one row for each person")
-        if row and not problems:
+        if problems:
+            mistakes.append(_build_mistake(record, problems))
+        elif row:
             rows.append(row)
         else:
-            mistakes.append(_build_mistake(record, problems))
-    return rows, mistakes
+            outsiders.append(record.written_id[:_MAX_SHOWN_ID_LENGTH] or record.place)
+    return rows, mistakes, outsiders
 
 
-def _parse_record(record: Record, readers: _Readers, today: datetime.date) -> tuple[Row | None, list[str]]:
-    """Return a person's row, or all that is wrong with it."""
+def _parse_record(
+    record: Record, readers: _Readers, today: datetime.date, has_domains: bool
+) -> tuple[Row | None, list[str]]:
+    """Return a person's row, or all that is wrong with it. An outsider has neither."""
     if record.flaw:
         return None, [record.flaw]
+    values, problems = _read_cells(record, readers, today)
+    has_left = values.get("left") is not None and values["left"] < today
+    may_have_left = has_left or not problems.keys().isdisjoint(staff_columns.DEPARTURES)
+
+    if "email" in values:
+        addresses: staff_cells.Addresses = values["email"]
+        if has_domains and not addresses.own and not (may_have_left and record.written_id):
+            return None, []
+        values["email"] = addresses.valid if may_have_left else addresses.own
+        values["outside_addresses"] = () if may_have_left else addresses.outside
+
+    for column in ("name", "email"):
+        if column in values and not values[column] and not has_left:
+            problems[column] = f"{column}: it is empty, but certificates need it; fill it in, or remove the row"
+    if problems:
+        return None, list(problems.values())
+    values["written_addresses"] = values.pop("email")
+    values["addresses"] = tuple(address.lower() for address in values["written_addresses"])
+    return Row(**values, is_cut_off=record.is_cut_off), []
+
+
+def _read_cells(record: Record, readers: _Readers, today: datetime.date) -> tuple[dict[str, Any], dict[str, str]]:
+    """Return the values and the problems, by column. A status is merged into ``left``."""
     values = {}
-    problems = []
+    problems = {}
     for column, read_cell in readers.items():
         try:
             values[column] = read_cell(*record.cells.get(column, [None]))
         except OptionError as error:
-            problems.append(str(error))
+            problems[column] = str(error)
 
     statuses = [values.pop(column, False) for column in staff_columns.STATUSES]
-    if any(statuses):
-        yesterday = today - datetime.timedelta(days=1)
-        values["left"] = min(values.get("left") or yesterday, yesterday)
-    has_left = values.get("left") is not None and values["left"] < today
-    for column in ("name", "email"):
-        if column in values and not values[column] and not has_left:
-            problems.append(f"{column}: it is empty, but certificates need it; fill it in, or remove the row")
-    if problems:
-        return None, problems
-    values["written_addresses"] = values.pop("email")
-    values["addresses"] = tuple(address.lower() for address in values["written_addresses"])
-    return Row(**values, is_cut_off=record.is_cut_off), []
+    readings = values.pop("left", [])
+    try:
+        values["left"] = staff_dates.select_last_day(readings, any(statuses), today)
+    except OptionError as error:
+        problems["left"] = str(error)
+    return values, problems
 
 
 def _build_mistake(record: Record, problems: Sequence[str]) -> Mistake:

@@ -95,7 +95,8 @@ def read_dictionaries(items: Sequence[object], mapping: Columns) -> Source:
     records = _list_filled(_convert_dictionary(f"item {number}", item, mapping) for number, item in enumerate(items, 1))
     headers = list(dict.fromkeys(str(key) for item in items if isinstance(item, Mapping) for key in item))
     match = staff_columns.match(headers, mapping)
-    needed = ("id",) if "left" in match.found and not mapping else staff_columns.REQUIRED  # a leaver needs only an ID
+    mapped = mapping.keys() - {staff_columns.DATE_ORDER}
+    needed = ("id",) if "left" in match.found and not mapped else staff_columns.REQUIRED  # a leaver needs only an ID
     if headers and any(column not in match.found for column in needed):
         raise OptionError(staff_columns.explain_missing(headers, mapping))
 

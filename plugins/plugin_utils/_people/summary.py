@@ -119,6 +119,7 @@ def format_lines(run: PeopleRun) -> list[str]:
         lines.append(
             f"No longer listed, and nothing is revoked ({len(vanished)}): {join_first(vanished, _MAX_NAMED_PEOPLE)}"
         )
+    lines += _describe_left_out(run)
     former = unfit_keys.list_with_former_ca(run)
     if former:
         lines.append(f"With certificates of a former CA ({len(former)}): {join_first(former, _MAX_NAMED_PEOPLE)}")
@@ -127,6 +128,16 @@ def format_lines(run: PeopleRun) -> list[str]:
     lines += run.progress["instructions"]
     lines += [f"Next: {step}" for step in _list_next_steps(run, totals)]
     return [escape_controls(line) for line in lines]
+
+
+def _describe_left_out(run: PeopleRun) -> Iterator[str]:
+    staff = run.wanted.staff
+    addresses: list[str] = []
+    for row in staff.rows:
+        addresses += row.outside_addresses
+    for label, names in (("Addresses", addresses), ("Rows", staff.outsiders)):
+        if names:
+            yield f"{label} left out by keyops_people_domains ({len(names)}): {join_first(names, _MAX_NAMED_PEOPLE)}"
 
 
 def _list_pending(run: PeopleRun) -> list[str]:

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 _DELIVERY_VARIABLES = {
     "recovery_groups": "keyops_recovery_groups",
     "passwords_to": "keyops_people_passwords_to",
+    "domains": "keyops_people_domains",
     "profile": "keyops_people_profile",
     "page_text": "keyops_people_page_text",
 }

@@ -51,6 +51,7 @@ from .._people import (
     histories,
     key_entries,
     leftovers,
+    mail_domains,
     observation,
     orders,
     plans,
@@ -187,9 +188,12 @@ def _prepare(task: _Task, notes: observation.PeopleNotes) -> PeopleRun:
     obstacles = Obstacles()
     if params["obstacle"]:
         obstacles.errors.append(OptionError(params["obstacle"]))
+    domains: frozenset[str] = frozenset()
+    with obstacles:
+        domains = mail_domains.read(params["domains"])
     staff = StaffList([], [], [])
     with obstacles:
-        staff = staff_list.read(params["people"], params["columns"])
+        staff = staff_list.read(params["people"], params["columns"], domains)
     settings, warnings = _read_settings(task, obstacles)
     warnings += staff.warnings
 
@@ -327,6 +331,13 @@ def _report_plan(people_run: PeopleRun) -> None:
         people_run.warnings.append(
             f"the list no longer has {join_first(plan.vanished, len(plan.vanished))}. Their certificates stay valid, "
             "and are not renewed. For a departure, restore the row with a date in the column left"
+        )
+    present = plan.people.keys() - people_run.observed.people.departed
+    outsiders = [person_id for person_id in people_run.wanted.staff.outsiders if normalize(person_id) in present]
+    if outsiders:
+        people_run.warnings.append(
+            f"{join_first(outsiders, len(outsiders))}: no address is in {mail_domains.VARIABLE}. Their certificates "
+            "stay valid, and are not renewed. Correct the address or the domains, or give the row a departure"
         )
     for path in people_run.observed.people.damaged:
         people_run.warnings.append(f"the note {path} in the vault is damaged, so the person's earlier state applies")

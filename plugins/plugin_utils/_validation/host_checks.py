@@ -47,6 +47,7 @@ _OTHER_VARIABLES = (
     "keyops_minimum_threshold",
     "keyops_strict",
     people_checks.COLUMNS,
+    people_checks.DOMAINS,
     people_checks.KEYS,
     people_checks.PROFILE,
     people_checks.PLAINTEXT_PAGES,
@@ -176,9 +177,8 @@ class HostChecks:
         values = host.values
         if values[people_checks.LIST] is None:
             return
-        host.findings.extend(
-            self._run_once(self._check_list, values[people_checks.LIST], values[people_checks.COLUMNS])
-        )
+        staff = (values[people_checks.LIST], values[people_checks.COLUMNS], values[people_checks.DOMAINS])
+        host.findings.extend(self._run_once(self._check_list, *staff))
         pages = (values[people_checks.PASSWORDS_TO], values[people_checks.PLAINTEXT_PAGES])
         host.findings.extend(self._run_once(people_checks.check_pages, *pages))
         packaging = (values[people_checks.PROFILE], values[people_checks.PAGE_TEXT])
@@ -195,8 +195,8 @@ class HostChecks:
         needed = ("keyops_vault", "keyops_recovery_groups") if host.people_usages else ("keyops_vault",)
         messages += [f"{people_checks.LIST}: it needs {name}; set that" for name in needed if not values[name]]
 
-    def _check_list(self, source: object, columns: object) -> Findings:
-        return people_checks.check_list(source, columns, self._host_names)
+    def _check_list(self, source: object, columns: object, domains: object) -> Findings:
+        return people_checks.check_list(source, columns, self._host_names, domains)
 
     def _check_vault(self, vault: object) -> Findings:
         findings = Findings()

@@ -16,13 +16,14 @@ from .._ansible import validation
 from .._certificates.issuer_kinds import registry
 from .._certificates.issuer_kinds.issuer import CheckContext
 from .._ledger.people import People
-from .._people import help_desk, identities, key_entries, profiles, staff_columns, staff_list
+from .._people import help_desk, identities, key_entries, mail_domains, profiles, staff_columns, staff_list
 from .._people.key_entries import KeyEntry
 from .findings import Findings
 from .public_values import has_gaps, is_gap
 
 LIST = "keyops_people"
 COLUMNS = "keyops_people_columns"
+DOMAINS = mail_domains.VARIABLE
 KEYS = "keyops_people_keys"
 PASSWORDS_TO = "keyops_people_passwords_to"
 PLAINTEXT_PAGES = "keyops_people_plaintext_pages"
@@ -41,16 +42,17 @@ class CheckedEntries:
     issuers: list[object] = field(default_factory=list)
 
 
-def check_list(source: object, columns: object, hosts: Collection[str]) -> Findings:
-    """Check ``keyops_people`` and its mapping. ``hosts`` are the names of the inventory's hosts."""
+def check_list(source: object, columns: object, hosts: Collection[str], domains: object = None) -> Findings:
+    """Check ``keyops_people``, its mapping and its domains. ``hosts`` are the names of the inventory's hosts."""
     findings = Findings()
-    if has_gaps(columns):
+    if has_gaps([columns, domains]):
         return findings
     with findings.collect(LIST):
+        own_domains = mail_domains.read(domains)
         if has_gaps(source):
             staff_columns.read_mapping(columns)
             return findings
-        staff = staff_list.read(source, columns)
+        staff = staff_list.read(source, columns, own_domains)
         findings.mistakes += [mistake.message for mistake in staff.mistakes]
         findings.warnings += staff.warnings
         conflicts = identities.find_conflicts(staff.rows, People({}), hosts, times.now().date())

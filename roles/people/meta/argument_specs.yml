@@ -23,9 +23,15 @@ argument_specs:
         description:
           - For each column, its header in the file or its key in the dictionaries. C(name) and C(email) may have a list of them.
           - The columns C(enabled), C(disabled) and C(upn) are read only if they are mapped.
+          - C(date_order) is C(day_first) or C(month_first), for the dates in C(left) that end with the year.
         type: dict
         default: {}
         version_added: 1.5.0
+      keyops_people_domains:
+        description: The firm's mail domains. If set, other addresses are left out, and so is a row that has none in them, unless it is a departure.
+        type: list
+        elements: str
+        version_added: 1.6.0
       keyops_people_keys:
         description: The keys of each person. An entry takes those options of C(keyops_keys) that describe a key and its certificate.
         type: list

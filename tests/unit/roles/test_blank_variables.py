@@ -18,7 +18,7 @@ NOT_SET = """
     decision_passphrase departed_owner deposit_file deposit_passphrase deposit_receipt deposits
     destruction_certificate dismiss_bans duty expires_in former_host group import_report known_log_problems
     known_lost_heads people_add_device people_confirm people_page_text people_profile
-    people_departures people_dir people_lost_device people_new_device people_passwords_to
+    people_departures people_dir people_domains people_lost_device people_new_device people_passwords_to
     people_resend predecessor proof_sample rebuilt recipient_file recover_into recover_keys request_destination
     request_file returned revoke_first revoked_by_hand rotate_before vault_copy wheels write_off
 """

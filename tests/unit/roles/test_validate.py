@@ -129,7 +129,7 @@ def test_members_are_compared_with_the_declared_ca(repository: Path) -> None:
 def test_a_station_alone_is_checked_with_its_list_entries_and_help_desk(repository: Path) -> None:
     shutil.rmtree(repository / "inventory")
     (repository / "inventory").mkdir()
-    rows = ["id,name,email,left", "1,A,a@example.com,1/2/2024", "2,B,b", "3,C,c@example.com", "03,C,c@example.com"]
+    rows = ["id,name,email,left", "1,A,a@example.com,1/2/2999", "2,B,b", "3,C,c@example.com", "03,C,c@example.com"]
     (repository / "staff.csv").write_text("\n".join(rows))
     unknown_issuer = {"purpose": "smime_signing", "issuer": "{{ lookup('env', 'ISSUER') }}"}
     valid = {

@@ -129,6 +129,8 @@ def test_only_an_added_device_selects_a_certificate_of_its_history(staff_site):
     ("variables", "succeeds"),
     [
         ({"keyops_people_profile": "pager"}, False),
+        ({"keyops_people_domains": ["@example.com"]}, False),
+        ({"keyops_people_domains": "{{ undefined_domains }}"}, False),
         ({"keyops_people_page_text": ["a list"]}, False),
         ({"keyops_trusted_roots": ["missing.pem", {"certificate": "undeclared.pem"}]}, True),
     ],
@@ -140,6 +142,26 @@ def test_a_mistake_in_the_settings_of_files_and_pages_stops_no_revocation(staff_
     assert outcome.succeeded == succeeds
     assert next(iter(variables)) in outcome.screen
     assert all(map(staff_site.is_revoked, keys))
+
+
+@pytest.mark.full
+def test_mail_domains_give_nobody_new_keys_and_stop_no_departure(staff_site):
+    person, guest = staff_site.staff.hire(), staff_site.staff.hire("gus@partner.example")
+    person.set_addresses("uma@example.com", "uma@tenant.example")
+    _succeed(staff_site)
+    staff_site.staff.take()
+    _succeed(staff_site)
+
+    screen = _succeed(staff_site, keyops_people_domains=["example.com"]).screen
+    assert "Addresses left out by keyops_people_domains (1): uma@tenant.example" in screen
+    assert f"Rows left out by keyops_people_domains (1): {guest.id}" in screen
+    assert f"{guest.id}: no address is in" in screen
+    assert "No longer listed" not in screen
+
+    guest.left = _yesterday(staff_site)
+    _succeed(staff_site, keyops_people_domains=["example.com"])
+    assert all(map(staff_site.is_revoked, staff_site.list_keys(staff_site.list_parcels(guest)[0])))
+    assert len(staff_site.list_parcels(person)) == 1
 
 
 @pytest.mark.system

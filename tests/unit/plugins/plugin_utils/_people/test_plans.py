@@ -62,12 +62,13 @@ class Company:
         self.observed = {}
         self.wanted = {"signing_entries": frozenset({"sign"})}
         self.has_departures = True
+        self.domains = ()
         self.station = "station"
         self._key_ids = (f"{number:064x}" for number in itertools.count(1))
 
     def plan(self, order=None, reason="ticket 1", departures=None):
         self.now += datetime.timedelta(minutes=1)
-        staff = StaffList(self.rows, self.mistakes, [], has_departures=self.has_departures)
+        staff = StaffList(self.rows, self.mistakes, [], has_departures=self.has_departures, domains=self.domains)
         wanted = Wanted(
             staff, self.entries, datetime.timedelta(days=30), order or {}, reason, departures, **self.wanted
         )
@@ -258,6 +259,17 @@ def test_delivery_from_a_note_of_version_1_continues(fingerprint, abandoned):
     (delivery,) = company.plan().people["007"].after.deliveries
 
     assert delivery.is_in_progress and delivery.abandoned == abandoned
+
+
+@pytest.mark.parametrize("stage", [Stage.STARTED, Stage.READY])
+def test_mail_domains_restart_only_a_delivery_that_has_no_file(stage):
+    company = Company(replace(ANNA, addresses=("anna@tenant.example", *ANNA.addresses)))
+    company.run(stage=stage)
+    company.rows = [ANNA]
+    company.domains = {"example.com"}
+    plan = company.plan()
+    assert plan.changes["007"].kind is Kind.RESPELLED
+    assert bool(list_started(plan)) == (stage is Stage.STARTED)
 
 
 def test_vanished_row_is_named_and_changes_nothing(company):

@@ -15,7 +15,7 @@ import yaml
 
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import times
-from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import staff_list
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._people import mail_domains, staff_dates, staff_list
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import people_checks
 
 MANUAL = Path(__file__).resolve().parents[5] / "docs/reference/people.md"
@@ -31,6 +31,7 @@ EXPORTS = {
         "userPrincipalName,displayName,surname,mail,givenName,id,userType,accountEnabled,state\r\n"
         "am@corp.example,Anna Müller,Müller,Anna@example.com,Anna,007,Member,True,\r\n"
         "bc@corp.example,Ben Cole,Cole,ben@example.com,Ben,008,Member,False,\r\n"
+        "gus#EXT#@corp.example,Gus Hale,Hale,gus@partner.example,Gus,009,Guest,True,\r\n"
     ),
     "Google Workspace": (
         "First Name [Required],Last Name [Required],Email Address [Required],Password [Required],Status [READ ONLY],"
@@ -62,11 +63,11 @@ EXPORTS = {
 
 @pytest.fixture(name="read")
 def list_reader(tmp_path):
-    def read_list(content, columns=None):
+    def read_list(content, columns=None, domains=()):
         if not isinstance(content, str):
-            return staff_list.read(content, columns)
+            return staff_list.read(content, columns, domains)
         (tmp_path / "staff.csv").write_bytes(content.encode())
-        return staff_list.read(str(tmp_path / "staff.csv"), columns)
+        return staff_list.read(str(tmp_path / "staff.csv"), columns, domains)
 
     return read_list
 
@@ -78,7 +79,7 @@ def find_mapping(text):
 @pytest.mark.parametrize("source", EXPORTS)
 def test_export_is_read_with_the_mapping_of_the_manual(read, source):
     [line] = re.findall(rf"^\|[^|]*{source}.*", MANUAL.read_text(encoding="utf-8"), re.MULTILINE)
-    staff = read(EXPORTS[source], find_mapping(line))
+    staff = read(EXPORTS[source], find_mapping(line), {"example.com"})
     assert (staff.mistakes, staff.warnings, staff.has_departures) == ([], [], True)
     anna, ben = staff.rows
     assert anna == staff_list.Row("007", "Anna Müller", ("anna@example.com",))
@@ -141,7 +142,9 @@ def test_address_can_also_be_the_upn(read):
     assert read([ANNA], {"upn": "email"}).rows[0].upn == "anna@example.com"
 
 
-@pytest.mark.parametrize("columns", ["id", {"EmployeeID": "id"}, {"id": []}, {"left": None}, {"id": ["a", "b"]}])
+@pytest.mark.parametrize(
+    "columns", ["id", {"EmployeeID": "id"}, {"id": []}, {"left": None}, {"id": ["a", "b"]}, {"date_order": "dmy"}]
+)
 def test_validation_names_an_invalid_mapping(columns):
     [mistake] = people_checks.check_list([ANNA], columns, []).mistakes
     assert "keyops_people_columns" in mistake
@@ -173,14 +176,14 @@ def test_no_end_is_no_departure(read, cell):
     [
         (["01.04.2024", "31.03.2024"], "2024-04-01"),
         (["1/4/2024 12:00:00 AM", "3/31/2024 12:00:00 AM"], "2024-01-04"),
-        (["1/4/2024", "3/31/2024", "31/3/2024"], None),
-        (["1/4/2024", "31.03.2024"], None),
-        (["1/4/2024", "3/3/2024"], None),
+        (["1/4/2999", "3/31/2024", "31/3/2024"], None),
+        (["1/4/2999", "31.03.2024"], None),
+        (["1/4/2999", "3/3/2024"], None),
         (["133512192000000000"], "2024-01-31"),
     ],
 )
 def test_date_is_read_if_its_column_leaves_one_reading(read, cells, date):
-    staff = read([{"id": str(number), "left": cell} for number, cell in enumerate(cells)])
+    staff = read([{**ANNA, "id": str(number), "left": cell} for number, cell in enumerate(cells)])
     assert {row.id: str(row.left) for row in staff.rows}.get("0") == date
 
 
@@ -200,3 +203,50 @@ def test_unsuitable_name_is_warned_of(read, name, problem):
     [warning] = read([{**ANNA, "name": name}, {**ANNA, "id": "2", "name": "JOÃO Groß"}]).warnings
     assert problem in warning
     assert "(id 1)" in warning
+
+
+def test_ambiguous_date_is_a_mistake_until_the_person_has_certainly_left():
+    readings = staff_dates.parse("10/1/2024 12:00:00 AM", ())
+    later = datetime.date(2024, 10, 1)
+    with pytest.raises(OptionError, match="date_order"):
+        staff_dates.select_last_day(readings, is_gone=False, today=later)
+    assert staff_dates.select_last_day(readings, is_gone=True, today=later) == datetime.date(2024, 9, 30)
+    assert staff_dates.select_last_day(readings, is_gone=False, today=datetime.date(2024, 10, 2)) == later
+
+
+@pytest.mark.parametrize(
+    ("order", "other", "date"),
+    [("day_first", "", "2999-04-01"), ("month_first", "", "2999-01-04"), ("month_first", "31/3/2999", None)],
+)
+def test_declared_order_applies_unless_the_column_contradicts_it(read, order, other, date):
+    staff = read([{**ANNA, "left": "1/4/2999"}, {**ANNA, "id": "2", "left": other}], {"date_order": order})
+    assert {row.id: str(row.left) for row in staff.rows}.get("1") == date
+
+
+def test_addresses_in_other_domains_are_left_out(read):
+    cell = "SMTP:a@sub.example.com; ä@home.example; A@EXAMPLE.com; a@bücher.example"
+    [row] = read([{**ANNA, "email": cell}], domains=mail_domains.read("Example.com, Bücher.example")).rows
+    assert row.addresses == ("a@example.com", "a@xn--bcher-kva.example")
+    assert row.outside_addresses == ("a@sub.example.com", "ä@home.example")
+
+
+@pytest.mark.parametrize(
+    ("cells", "kind"),
+    [
+        ({}, "outsiders"),
+        ({"email": ""}, "outsiders"),
+        ({"id": "", "left": "2020-01-31"}, "outsiders"),
+        ({"left": "2020-01-31"}, "rows"),
+        ({"left": "last week"}, "mistakes"),
+        ({"email": "no address"}, "mistakes"),
+    ],
+)
+def test_row_without_an_own_address_is_left_out_unless_it_may_be_a_departure(read, cells, kind):
+    staff = read([{**ANNA, **cells}], domains={"example.org"})
+    assert [name for name in ("outsiders", "rows", "mistakes") if getattr(staff, name)] == [kind]
+
+
+@pytest.mark.parametrize("domains", [True, [None], ["@example.com"], ["*.example.com"], ["example"]])
+def test_validation_names_invalid_domains(domains):
+    [mistake] = people_checks.check_list([ANNA], None, [], domains).mistakes
+    assert "keyops_people_domains" in mistake

@@ -88,8 +88,9 @@ def test_a_date_with_one_reading_is_accepted(text: str) -> None:
 @pytest.mark.parametrize(
     ("cells", "message"),
     [
-        ({"left": "01/02/2024"}, "ambiguous; write 2024-01-02 or 2024-02-01"),
-        ({"left": "01.02.2024"}, "ambiguous"),
+        ({"left": "01/02/2999"}, "ambiguous; write 2999-01-02 or 2999-02-01"),
+        ({"left": "01.02.2999"}, "ambiguous"),
+        ({"left": "01.02.1900"}, "placeholder"),
         ({"left": "31/01/24"}, "YYYY-MM-DD"),
         ({"left": "2024-02-30"}, "YYYY-MM-DD"),
         ({"left": 45322}, "YYYY-MM-DD"),
