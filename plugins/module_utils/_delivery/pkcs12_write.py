@@ -6,8 +6,9 @@
 cryptography writes only one key per file, so the structure is built here, with its ciphers. As in OpenSSL, NSS and
 Windows, the shrouded key bags are in an unencrypted part, and the certificates in one encrypted part. A key and its
 certificate have the same localKeyID (the first 20 bytes of the key ID) and friendly name; CA certificates have neither.
-The key's other certificates follow without a localKeyID, because Apple's importer keeps only the last certificate of
-each. Each has a name of its own, because NSS does not give one name to two subjects.
+The key's other certificates follow. Each has a localKeyID of its own, because Apple's importer keeps only the last
+certificate of each, and OpenSSL takes one without any for a CA's. Each also has a name of its own, because NSS does not
+give one name to two subjects.
 """
 
 from __future__ import annotations
@@ -75,9 +76,10 @@ def write(
         if entry.certificate:
             certificate_bags.append(_encode_certificate_bag(entry.certificate, _encode_bag_attributes(entry)))
         for certificate in entry.other_certificates:
-            name = f"{entry.friendly_name} {hashlib.sha256(certificate).hexdigest()[:8]}"
-            attribute = (FRIENDLY_NAME, der.write(BMP_STRING, name.encode("utf-16-be")))
-            certificate_bags.append(_encode_certificate_bag(certificate, _encode_set([attribute])))
+            digest = hashlib.sha256(certificate).digest()
+            name = der.write(BMP_STRING, f"{entry.friendly_name} {digest.hex()[:8]}".encode("utf-16-be"))
+            labels = [(FRIENDLY_NAME, name), (LOCAL_KEY_ID, _encode_octet_string(digest[:20]))]
+            certificate_bags.append(_encode_certificate_bag(certificate, _encode_set(labels)))
     for certificate in chain:
         certificate_bags.append(_encode_certificate_bag(certificate, b""))
     for certificate, attributes in others:

@@ -105,12 +105,16 @@ def test_the_firms_text_replaces_only_the_steps_and_stays_text(station):
     assert len(find_password(station.page("a").read_bytes())) == 29
 
 
-def test_only_the_current_certificate_has_the_local_key_id(station):
+def test_only_the_current_certificate_has_the_local_key_id_of_its_key(station):
     package = station.prepare("a", ("key_agreement",), is_history=True)
     (item,) = package["keys"]
     key = serialization.load_pem_private_key(Path(item["key"]).read_bytes(), None)
     item["more_certificates"] = [station.certify(key, "key_agreement", "Anna Old")]
     station.deliver(package)
     bags = openssl("pkcs12", "-in", station.file("a"), "-passin", f"pass:{station.read_password('a')}", "-nokeys")
-    assert re.findall(rb"(?s)localKeyID.*?subject=CN ?= ?([\w ]+)", bags) == [b"Anna Berg"]
-    assert b"Anna Old" in bags
+    assert re.findall(rb"(?s)localKeyID.*?subject=CN ?= ?([\w ]+)", bags) == [b"Anna Berg", b"Anna Old"]
+    keys = openssl(
+        "pkcs12", "-in", station.file("a"), "-passin", f"pass:{station.read_password('a')}", "-nocerts", "-nodes"
+    )
+    of_key, current, older = re.findall(rb"localKeyID.*", keys + bags)
+    assert of_key == current != older
