@@ -179,6 +179,8 @@ class _Comparison:
         mixed = dict.fromkeys(self._list_passed_names(), _explain_mixture())
         for person_id, row in self.rows.items():
             for other in self._list_addressees(row):
+                if has_left(row, self._today) and self._stays_away(other):
+                    continue  # HR may give all leavers the same placeholder
                 is_mistaken = self._is_mistaken_for(row, other)
                 if is_mistaken:
                     mixed[person_id] = self._explain(row, other)
@@ -237,7 +239,15 @@ class _Comparison:
         row = self.rows.get(person.normalized_id)
         if row is None or not has_left(row, self._today):
             return True
-        return any(self._list_addressees(row))
+        others = self._list_addressees(row)
+        return any(self._gives_up_addresses(other) or not self._stays_away(other) for other in others)
+
+    def _stays_away(self, person: Person) -> bool:
+        """Return whether a person has already left, and no row brings them back."""
+        if not person.left:
+            return person.normalized_id in self._people.departed
+        row = self.rows.get(person.normalized_id)
+        return row is None or has_left(row, self._today)
 
     def _is_displaced(self, person: Person, taker: Row, is_taker_mistaken: bool) -> bool:
         """Return whether a person's ID now has another person's data, while the row ``taker`` has theirs."""

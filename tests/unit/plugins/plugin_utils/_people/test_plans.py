@@ -740,6 +740,29 @@ def test_ordinary_changes_need_no_confirmation(company, rows):
     assert not company.plan().mistakes
 
 
+@pytest.mark.parametrize("addresses", [CLEO.addresses, BEN.addresses])
+def test_leavers_may_share_a_placeholder(addresses):
+    company = Company(ANNA, BEN, CLEO).settle()
+    placeholder = Row("007", "Former Employee", ("former@example.com",), left=PAST)
+    company.rows[0] = placeholder
+    company.run()
+    company.rows[1:] = [replace(placeholder, id="8"), replace(CLEO, addresses=addresses)]
+    plan = company.plan()
+    assert not plan.mistakes
+    assert plan.people["8"].ends_keys
+
+
+@pytest.mark.parametrize("ids", [("8", "007", "9"), ("8", "9", "007")])
+def test_sort_that_gives_a_person_a_leavers_row_is_held(ids):
+    company = Company(ANNA, BEN, CLEO).settle()
+    company.rows = [replace(ANNA, left=PAST), BEN, replace(CLEO, left=PAST)]
+    company.run()
+    company.rows = [replace(row, id=person_id) for row, person_id in zip(company.rows, ids)]
+    plan = company.plan()
+    assert {"8", ids[1]} <= plan.mistakes.keys()
+    assert not plan.people["8"].ends_keys
+
+
 def test_address_in_a_mixed_row_does_not_redirect_an_order(company):
     resolved = orders.resolve({Cause.LOST_DEVICE: ["ben@example.com"]}, StaffList(SWAPPED, [], []), company.people)
     assert resolved == {"8": Cause.LOST_DEVICE}
