@@ -14,7 +14,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
-from ansible.errors import AnsibleError
+from ansible.errors import AnsibleError, AnsibleUndefinedVariable
 
 from ...module_utils._errors import OptionError
 from ...module_utils._masking import format_option_name
@@ -88,6 +88,14 @@ class VariableScope:
         if isinstance(value, list):
             return [self.evaluate_fully(inner, name) for inner in value]
         return value
+
+    def uses_undefined(self, name: str) -> bool:
+        """Return whether a variable refers to an undefined value. Any other failure is left to its reader."""
+        try:
+            self._templar.template({name: self._variables.get(name)})
+        except AnsibleError as error:
+            return isinstance(error, AnsibleUndefinedVariable) or bool(_UNDEFINED.search(str(error)))
+        return False
 
     def is_template(self, text: str) -> bool:
         """Return whether a text has to be evaluated."""

@@ -29,6 +29,7 @@ _REQUESTER_VARIABLES = {
     "signing_key_passphrase": "keyops_requester_passphrase",
     "signing_key_pin": "keyops_requester_pin",
 }
+_OPTIONAL_VARIABLES = ("keyops_requester_passphrase", "keyops_requester_pin", "keyops_letters_dir")
 _KEY_URI = re.compile("[A-Za-z0-9]+:")
 
 
@@ -121,5 +122,6 @@ def _prepare_requester(run: Run) -> dict[str, str]:
 def _evaluate(run: Run, variables: Mapping[str, str]) -> dict[str, str]:
     """Return, by option, the values of those variables that are not empty."""
     scope = VariableScope(run.play.templar, run.play.variables)
-    values = {option: scope.read(variable) for option, variable in variables.items()}
+    unset = run.find_unset(name for name in variables.values() if name in _OPTIONAL_VARIABLES)
+    values = {option: scope.read(variable) for option, variable in variables.items() if variable not in unset}
     return {option: str(value) for option, value in values.items() if value not in (None, "")}

@@ -37,6 +37,17 @@ _DELIVERY_VARIABLES = {
     "profile": "keyops_people_profile",
     "page_text": "keyops_people_page_text",
 }
+#: These count as not set if they use an undefined value. The role's task sees to that for those that it evaluates.
+_OPTIONAL_VARIABLES = (
+    "keyops_people_passwords_to",
+    "keyops_people_dir",
+    "keyops_people_departures",
+    "keyops_people_confirm",
+    "keyops_people_resend",
+    "keyops_people_new_device",
+    "keyops_people_add_device",
+    "keyops_people_lost_device",
+)
 
 
 class Inputs(TypedDict):
@@ -163,7 +174,10 @@ def _evaluate_delivery_options(run: Run) -> dict[str, object]:
     """Return those options, with the error in ``obstacle`` if one of them cannot be evaluated."""
     scope = VariableScope(run.play.templar, run.play.variables)
     options: dict[str, object] = {}
+    unset = run.find_unset(_OPTIONAL_VARIABLES)
     for option, variable in _DELIVERY_VARIABLES.items():
+        if variable in unset:
+            continue
         try:
             options[option] = scope.evaluate({variable: run.play.variables.get(variable)}, "vars").get(variable)
         except OptionError as error:

@@ -14,7 +14,7 @@ change between tasks through ``remember``.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Generic, TypeVar
 
 from ...module_utils._errors import OptionError, StateError
@@ -23,6 +23,7 @@ from .._ansible.failures import Failure
 from .._ansible.lifecycle_action import HostUnreachable
 from .._ansible.module_calls import Call, CallResult, OptionsT, ValuesT
 from .._ansible.play_access import Entry, PlayAccess
+from .._ansible.variable_scope import VariableScope
 from .._errands import order
 from .._errands.board import Pause
 from .._errands.errand import Answer, DumpedAnswer, Errand, ReplyT
@@ -137,6 +138,14 @@ class Run:
         """Display a warning, but not again when a later task replays this step."""
         if self._position == len(self._journal):
             self.play.warn(warning)
+
+    def find_unset(self, optional: Iterable[str]) -> list[str]:
+        """Return the variables that count as not set because they use an undefined value, and warn of each."""
+        scope = VariableScope(self.play.templar, self.play.variables)
+        unset = [name for name in optional if scope.uses_undefined(name)]
+        for name in unset:
+            self.warn(f"{name} uses an undefined value, so it counts as not set. Define that value, or give a default")
+        return unset
 
     def send(self, errand: Errand[ReplyT]) -> Ticket[ReplyT]:
         """Queue an errand, which runs when the routine next waits."""
