@@ -28,6 +28,7 @@ class People:
         banned: The IDs of the banned keys of their deliveries.
         revoked: The IDs of those keys whose delivered certificate counts as revoked.
         damaged: The paths of the notes that were skipped.
+        newer: Those of them that have a later release's format.
     """
 
     by_id: dict[str, Person]
@@ -35,6 +36,11 @@ class People:
     banned: frozenset[str] = frozenset()
     revoked: frozenset[str] = frozenset()
     damaged: Sequence[str] = ()
+    newer: Sequence[str] = ()
+
+    def find_newer_note(self, person_id: str) -> str | None:
+        """Return the path of a person's note in a newer format. With one, their state here is out of date."""
+        return person_notes.find_own(person_id, self.newer) if self.newer else None
 
     def build_new(self, person_id: str) -> Person:
         """Return the state of a person who is not in ``by_id``."""
@@ -95,7 +101,8 @@ def read(vault: Vault, further_ids: Iterable[str] = (), known_notes: dict[str, b
         further_ids: The normalized IDs of people who may have no note yet, and whose departure is looked up too.
         known_notes: See ``person_notes.read_all``.
     """
-    by_id, damaged = person_notes.read_all(vault, known_notes)
+    contents = {} if known_notes is None else known_notes
+    by_id, damaged = person_notes.read_all(vault, contents)
     keys: list[DeliveredKey] = []
     held_key_ids: list[str] = []
     for person in by_id.values():
@@ -110,6 +117,7 @@ def read(vault: Vault, further_ids: Iterable[str] = (), known_notes: dict[str, b
         banned=standing.find_banned(vault, [key.key_id for key in keys] + held_key_ids),
         revoked=frozenset(key.key_id for key in [*revoked, *_list_with_invalid_chains(vault, keys)]),
         damaged=damaged,
+        newer=[path for path in damaged if person_notes.is_newer(contents.get(path, b""))],
     )
 
 

@@ -125,7 +125,7 @@ def _forget_missing_keys(run: PeopleRun) -> None:
 def _warn_of_unknown_work(run: PeopleRun) -> None:
     known = {delivery.token for _person, delivery in run.list_deliveries()}
     unknown = sorted(run.observed.station["work"].keys() - known)
-    if unknown:
+    if unknown and not run.observed.people.newer:  # such a note may have these deliveries
         run.warnings.append(
             f"the vault knows no delivery for {join_first(unknown, _MAX_NAMED_DIRECTORIES)} in "
             f"{run.observed.station['work_directory']}. If it was restored from a backup, merge the newer copy. "

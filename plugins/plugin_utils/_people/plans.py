@@ -99,10 +99,23 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
         is_of_other_station = person.station in observed.other_stations
         has_own_delivery = any(map(observed.is_own, person.deliveries))
         if row or person_id in wanted.orders or has_own_delivery or not is_of_other_station:
+            newer_note = observed.people.find_newer_note(person_id)
+            if newer_note:
+                mistakes[person.id] = _explain_newer_note(newer_note)
+                if row:
+                    changes[person_id] = RowChange(Kind.REFUSED, rows.pop(person_id))
+                continue
             plans[person_id] = _plan_person(person, row, person_id in listed, wanted, observed)
         if person_id not in listed and person_id not in observed.people.departed and not is_of_other_station:
             vanished.append(person.id)
     return Plan(plans, rows, mistakes, sorted(vanished) if wanted.can_deliver else (), changes)
+
+
+def _explain_newer_note(path: str) -> str:
+    return (
+        f"the note {path} in the vault has the format of a newer release, so nothing was changed for this person. "
+        "Upgrade the collection on this controller. Until then, compromise can revoke their certificates"
+    )
 
 
 def _select_rows(

@@ -340,7 +340,12 @@ def _report_plan(people_run: PeopleRun) -> None:
             "stay valid, and are not renewed. Correct the address or the domains, or give the row a departure"
         )
     for path in people_run.observed.people.damaged:
-        people_run.warnings.append(f"the note {path} in the vault is damaged, so the person's earlier state applies")
+        if path in people_run.observed.people.newer:
+            people_run.warnings.append(f"the note {path} in the vault has a newer format; upgrade this controller")
+        else:
+            people_run.warnings.append(
+                f"the note {path} in the vault is damaged, so the person's earlier state applies"
+            )
 
 
 def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:

@@ -6,6 +6,7 @@
 
 A writer creates the number after the one that it has read. So of two runs that change one person, one fails.
 A damaged note is skipped, and the one before it applies. At worst, the person then gets further new keys.
+Readers skip a note in a newer format too, but nothing may be written after it (``is_newer``).
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from __future__ import annotations
 import dataclasses
 import enum
 import functools
+import re
 import typing
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
@@ -25,7 +27,8 @@ from ..._vault.contract import Vault
 from ..person import DeliveredKey, Delivery, Order, Person, Revocation
 from . import notes, person_names
 
-_FORMAT = "keyops-person/2"
+_VERSION = 2
+_FORMAT = f"keyops-person/{_VERSION}"
 _FORMAT_V1 = "keyops-person/1"
 #: The members that version 1 lacks, which get their defaults; and those that only it has, which are ignored.
 _ADDED_MEMBERS: Mapping[type, set[str]] = {
@@ -112,6 +115,23 @@ def parse(content: bytes) -> Person | None:
     except FormatError:
         return None
     return person
+
+
+def is_newer(content: bytes) -> bool:
+    """Return whether a note has the format of a later release."""
+    try:
+        members = canonical.loads(content)
+    except FormatError:
+        return False
+    name = members.get("format") if isinstance(members, dict) else ""
+    version = re.fullmatch("keyops-person/([0-9]{1,9})", str(name))
+    return version is not None and int(version[1]) > _VERSION
+
+
+def find_own(person_id: str, note_paths: Collection[str]) -> str | None:
+    """Return the first of these paths that is in a person's series."""
+    prefix = _build_path(Person(person_id), 1)[:-_NUMBER_DIGITS]
+    return next((path for path in note_paths if path.startswith(prefix)), None)
 
 
 def _build_path(person: Person, number: int) -> str:

@@ -18,6 +18,7 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.delivered_keys import DeliveredFacts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people as ledger_people
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_notes
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.people import People
@@ -614,6 +615,19 @@ def test_person_whose_only_note_is_damaged_starts_again(vault):
     company.people = People({}, damaged=person_notes.read_all(vault)[1])
     (stored,) = person_notes.add(vault, [company.plan().people["007"].after])
     assert stored.revision == 2
+
+
+@pytest.mark.parametrize("number", [1, 2])
+@pytest.mark.parametrize(("version", "is_newer"), [("3", True), ("10", True), ("2", False), ("x", False)])
+def test_note_in_a_newer_format_refuses_only_its_person(company, vault, number, version, is_newer):
+    if number == 2:
+        person_notes.add(vault, [company.people.by_id["007"]])
+    note = canonical.dumps({"format": f"keyops-person/{version}"})
+    vault.create({paths.person(notes.hash_host("007"), number): note})
+    company.people = ledger_people.read(vault)
+    plan = company.plan()
+    assert ("newer release" in plan.mistakes.get("007", "")) == is_newer
+    assert plan.people.keys() == ({"8"} if is_newer else {"007", "8"})
 
 
 def test_damaged_note_is_named_and_the_earlier_state_applies(company, vault):
