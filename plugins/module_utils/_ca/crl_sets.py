@@ -105,7 +105,8 @@ def select(
     Args:
         own_chains: By key ID, the member's own CA certificates, which its peers probably have too.
         replaced: The keys whose chains only check mode has left in place, and which need no CRLs.
-        has_gap: Some CA has not answered, which explains what is missing.
+        has_gap: Some CA has not answered, which explains what is missing. An optional gap explains only the CRLs
+            that the file already has.
         kept_roots: The roots that stay in the member's ``ca_file`` although the request lacks them.
     """
     roots = trusted_cas.load(request["roots"])
@@ -122,8 +123,12 @@ def select(
     selected, unverified = _verify(request["crls"], trusted)  # 1
     selected.sort(key=lambda found: trusted_cas.describe(found.ca))
     selection = _replace(selected, present)  # 3, 4
-    if has_gap:
+    gap = request["gaps"].get("crl_file")
+    if has_gap and not (gap and gap["is_optional"]):
         return selection
+    available = [found.crl for found in selected]
+    if has_gap:
+        available += present
 
     for origin in unverified:
         if not origin["is_declared"]:
@@ -134,13 +139,13 @@ def select(
     usable_roots = [root for root in roots if _is_usable(root, request["banned"], selected)]
     usable_cas = [ca for ca in cas if _is_usable(ca, request["banned"], selected)]
     for ca in trusted_cas.list_under(usable_roots, usable_cas):  # 2
-        if not any(trusted_cas.has_issued(ca, found.crl) for found in selected):
+        if not any(trusted_cas.has_issued(ca, crl) for crl in available):
             problem = _explain_missing_crl(ca, own_chains)
             selection.problems.append(problem)
             if ca not in roots and ca not in reported:
                 selection.lasting_problems.append(problem)
             selection.crls += [crl for crl in present if trusted_cas.has_issued(ca, crl) and crl not in selection.crls]
-    if not (selected or selection.problems):
+    if not (available or selection.problems):
         renew = offer("Renew or replace the root with rotate", "run", playbook="rotate")
         selection.problems.append(
             f"no CA under the trusted roots is usable. {renew}, or add a valid one to keyops_trusted_roots"

@@ -152,6 +152,8 @@ class Gap(TypedDict):
     is_predicted: bool
     #: Whether all CAs have answered, and only their due CRLs are not signed.
     is_unsigned: bool
+    #: Whether they serve only people. The controller warns of that gap, and only an incident can make it an error.
+    is_optional: bool
 
 
 class SingleCa(TypedDict):

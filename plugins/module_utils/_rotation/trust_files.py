@@ -235,7 +235,10 @@ class _Update:
                 "depend on it. Run rotate to replace those; to drop it now, remove the file"
             )
         self._report_problems(plan)
-        if plan.gap and self._can_wait(plan, plan.gap):
+        if plan.gap and plan.gap["is_optional"]:
+            if content.awaited and self._request["is_incident"]:
+                self._fail(file, plan.gap["error"])
+        elif plan.gap and self._can_wait(plan, plan.gap):
             self._warnings.append(f"{file.path} was not brought up to date for {plan.gap['error']['message']}")
         elif plan.gap:
             self._fail(file, plan.gap["error"])

@@ -5,10 +5,12 @@
 """List all CAs of the inventory: the issuers of the kind ``authority``, and the items with ``purpose: ca``.
 
 The inventory is searched once per play. A CA's secrets are evaluated only by the task that asks that CA.
+Only the job for people may have the variables of ``keyops_people_keys``, so an entry that lacks them is only reported.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, replace
@@ -24,7 +26,8 @@ from .ansible_internals import iterate_host_variables
 from .declared_cas import DeclaredCas, build_address
 from .variable_scope import VariableScope
 
-_LISTS = ("keyops_keys", "keyops_people_keys")
+_KEYS = "keyops_keys"
+_PEOPLE_KEYS = "keyops_people_keys"
 _PUBLIC_SETTINGS = ("host", "key", "certificate", "records", "crl_days", "offline")
 #: By the option of revoked_certificates, the option of an item that may have the same secret.
 _SECRETS = {"key": "key", "key_passphrase": "passphrase", "key_pin": "pin"}
@@ -43,6 +46,8 @@ class InventoryCa:
         is_issuer: Whether the secrets are in an issuer, and not in the item itself.
         item_host: The host that has its item, if any.
         parent: The name of its item's issuer, if that is a CA. A self-signed item is its own parent.
+        variable: The list to which ``position`` refers.
+        fallback: If both kinds of list declare it, the fields of the declaration whose secrets are tried second.
     """
 
     name: str
@@ -54,6 +59,13 @@ class InventoryCa:
     is_issuer: bool
     item_host: str | None = None
     parent: str | None = None
+    variable: str = _KEYS
+    fallback: dict[str, Any] | None = None
+
+    @property
+    def is_only_for_people(self) -> bool:
+        """Whether only entries of ``keyops_people_keys`` declare it."""
+        return self.variable == _PEOPLE_KEYS and self.fallback is None
 
     @property
     def certificate(self) -> str:
@@ -73,6 +85,8 @@ class CaInventory:
         self._templar = templar
         self._variables = variables
         self._items = DeclaredCas(templar, variables, is_local, lockstep=True)
+        #: Why ``list_all`` has skipped entries for people.
+        self.skipped: list[str] = []
 
     def list_all(self, scope: str) -> list[InventoryCa]:
         """Return the CAs. The first worker searches for all that give the same ``scope``.
@@ -84,37 +98,70 @@ class CaInventory:
         with run_logins.get_memory().locked(canonical.hash_bytes(topic.encode())):
             noted = run_notes.read(topic)
             if noted:
-                return [InventoryCa(**members) for members in json.loads(noted.pop())]
+                listed, self.skipped = json.loads(noted.pop())
+                return [InventoryCa(**members) for members in listed]
             cas = self._search()
-            run_notes.add(topic, json.dumps([asdict(ca) for ca in cas]))
+            run_notes.add(topic, json.dumps([[asdict(ca) for ca in cas], self.skipped]))
         return cas
 
     def read_secrets(self, ca: InventoryCa) -> dict[str, object]:
         """Return the options of revoked_certificates that open a CA's key, or raise OptionError."""
+        try:
+            return self._read_declared_secrets(ca)
+        except OptionError:
+            if ca.fallback is None:
+                raise
+            return self._read_declared_secrets(InventoryCa(**ca.fallback))
+
+    def _read_declared_secrets(self, ca: InventoryCa) -> dict[str, object]:
         scope = self._open_scope(ca.declared_by)
-        item = {} if ca.position is None else _read_items(scope)[ca.position]
+        item = {} if ca.position is None else _read_items(scope, ca.variable)[ca.position]
         if ca.is_issuer:
             return _evaluate(scope, _read_authority(scope, item), tuple(_SECRETS))
         return scope.evaluate({option: item[name] for option, name in _SECRETS.items() if name in item}, "keyops_keys")
 
     def _search(self) -> list[InventoryCa]:
         found: dict[str, InventoryCa] = {}
+        of_people: dict[str, InventoryCa] = {}
         hosts = [*self._variables["groups"]["all"], self._variables["inventory_hostname"]]
         for host in dict.fromkeys(hosts):
             try:
-                for ca in self._read_host(str(host)):
+                scope = self._open_scope(str(host))
+                for ca in self._read_host(scope, str(host)):
                     found[ca.name] = _merge(found[ca.name], ca) if ca.name in found else ca
             except OptionError as error:
                 raise OptionError(f"ca_file and crl_file need the CAs that {host} declares: {error}") from None
+            for ca in self._read_people_issuers(scope, str(host)):
+                of_people[ca.name] = _merge(of_people[ca.name], ca) if ca.name in of_people else ca
+        for name, ca in of_people.items():
+            found[name] = _merge_people_issuer(found[name], ca) if name in found else ca
         cas = list(found.values())
         return [_inherit_records(ca, cas) for ca in cas]
 
-    def _read_host(self, host: str) -> Iterator[InventoryCa]:
-        scope = self._open_scope(host)
+    def _read_people_issuers(self, scope: VariableScope, host: str) -> Iterator[InventoryCa]:
+        entries = []
+        with self._skip_on_error(host):
+            entries = _read_items(scope, _PEOPLE_KEYS)
+        for position, entry in enumerate(entries):
+            with self._skip_on_error(host):
+                issuer = self._read_issuer(scope, host, position, entry) if "issuer" in entry else None
+                if issuer:
+                    yield replace(issuer, variable=_PEOPLE_KEYS)
+
+    @contextlib.contextmanager
+    def _skip_on_error(self, host: str) -> Iterator[None]:
+        try:
+            yield
+        except OptionError as error:
+            # All hosts may inherit the same entries.
+            if not any(reason.endswith(str(error)) for reason in self.skipped):
+                self.skipped.append(f"an issuer in {_PEOPLE_KEYS} of {host}: {error}")
+
+    def _read_host(self, scope: VariableScope, host: str) -> Iterator[InventoryCa]:
         default = self._read_issuer(scope, host, None, {})
         if default:
             yield default
-        for position, item in enumerate(_read_items(scope)):
+        for position, item in enumerate(_read_items(scope, _KEYS)):
             if str(scope.expand(item.get("state"), "keyops_keys")).lower() == "absent":
                 continue
             issuer = self._read_issuer(scope, host, position, item) if "issuer" in item else default
@@ -165,7 +212,7 @@ class CaInventory:
         variables = self._variables
         if host != variables["inventory_hostname"]:
             _name, variables, _own = next(iterate_host_variables([host], variables))
-        refuse_facts(variables, (*_LISTS, "keyops_issuer"))
+        refuse_facts(variables, (_KEYS, _PEOPLE_KEYS, "keyops_issuer"))
         return key_lists.open_scope(self._templar, variables)
 
 
@@ -193,6 +240,11 @@ def _merge(first: InventoryCa, second: InventoryCa) -> InventoryCa:
     )
 
 
+def _merge_people_issuer(ca: InventoryCa, of_people: InventoryCa) -> InventoryCa:
+    """Combine a CA with its declaration for people. A job may have the secrets of only one of the two."""
+    return replace(_merge(ca, of_people), fallback=asdict(of_people if ca.is_issuer else ca))
+
+
 def _inherit_records(ca: InventoryCa, cas: list[InventoryCa]) -> InventoryCa:
     """Give a CA that no issuer names the option ``records`` of the issuers on its host, if they agree."""
     neighbours = [other for other in cas if other.is_issuer and ca.item_host in (other.host, other.item_host)]
@@ -202,14 +254,9 @@ def _inherit_records(ca: InventoryCa, cas: list[InventoryCa]) -> InventoryCa:
     return replace(ca, options={**ca.options, "records": directories.pop()})
 
 
-def _read_items(scope: VariableScope) -> list[Mapping[str, object]]:
-    """Return a host's items, followed by its entries for people, which may name issuers too."""
-    found = []
-    for name in _LISTS:
-        items = scope.read_list(name)
-        if isinstance(items, list):
-            found += [item for item in items if isinstance(item, Mapping)]
-    return found
+def _read_items(scope: VariableScope, variable: str) -> list[Mapping[str, object]]:
+    items = scope.read_list(variable)
+    return [item for item in items if isinstance(item, Mapping)] if isinstance(items, list) else []
 
 
 def _read_authority(scope: VariableScope, item: Mapping[str, object]) -> Mapping[str, object]:

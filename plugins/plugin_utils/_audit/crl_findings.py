@@ -14,16 +14,14 @@ import datetime
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ...module_utils._errors import FormatError
 from ...module_utils._formats import canonical, times
 from ...module_utils._formats.names import escape_controls
-from ...module_utils._keys import certificate_parts
 from ...module_utils._protocol.archive_status import CaRow
 from ...module_utils._protocol.revoked_certificates import CaDates
 from .._certificates import due_dates
 from .._host_survey.survey import ObservedKey
 from .._ledger import certificates_in_use
-from .._ledger.certificates_in_use import CertificateInUse
+from .._ledger.certificates_in_use import CertificateInUse, names_crl
 from .._ledger.entries import observed_keys
 from .._ledger.observed_standing import NotedStates
 from .._status import certificate_states
@@ -33,7 +31,6 @@ from .fleet_facts import Finding
 
 #: Half of the time that an offline CA has for its next CRL.
 _OFFLINE_CRL_NOTICE = datetime.timedelta(days=30)
-_CRL_DISTRIBUTION_POINTS = "2.5.29.31"
 _UNSEEN_SEVERITY = "medium"
 
 
@@ -117,13 +114,6 @@ def _is_ceremony_overdue(ca: CaRow) -> bool:
 def _find_crl_issuers(keys: Sequence[ObservedKey], in_use: Sequence[CertificateInUse]) -> set[str]:
     """Return the names of the CAs whose CRLs are known to be used. A ``crl_file`` may have that of any CA."""
     has_members = any(key.declared.options.get("crl_file") for key in keys)
-    digests = {canonical.hash_bytes(found.der) for key in keys for found in key.certificates if _names_crl(found.der)}
-    samples = {sample for sample in {item.sample for item in in_use} if sample and _names_crl(sample)}
+    digests = {canonical.hash_bytes(found.der) for key in keys for found in key.certificates if names_crl(found.der)}
+    samples = {sample for sample in {item.sample for item in in_use} if sample and names_crl(sample)}
     return {item.cas.issuer for item in in_use if has_members or item.digest in digests or item.sample in samples}
-
-
-def _names_crl(der: bytes) -> bool:
-    try:
-        return _CRL_DISTRIBUTION_POINTS in (certificate_parts.read(der, tolerant=True).extensions or {})
-    except FormatError:  # a CSR, or a certificate that no client can use
-        return False

@@ -31,7 +31,7 @@ if TYPE_CHECKING:  # a run loads only the modules that it calls
     from .._rotation.rotation_progress import Previous
     from .._rotation.rotation_results import RotatedValues
     from .._tasks._people_keys import PeopleValues
-    from .._trust.delivered_crls import CrlPlan
+    from .._trust.delivered_crls import CrlPlan, UsedCrls
     from .._trust.members import TrustValues
 
 #: Items of ``keyops_keys``, or of a module's option ``keys``.
@@ -122,6 +122,7 @@ class ServiceValues(TypedDict):
 NOTIFY: Call[ServiceOptions, ServiceValues] = Call("key_services", _STATE)
 UPDATE_TRUST: Call[KeysOptions, TrustValues] = Call("key_services", _STATE)
 PLAN_CRLS: Call[KeysOptions, CrlPlan] = Call("key_services")
+LIST_USED_CRLS: Call[KeysOptions, UsedCrls] = Call("key_services")
 
 
 class PeopleEntry(TypedDict, total=False):

@@ -19,8 +19,9 @@ from dataclasses import dataclass, field, replace
 
 from ...module_utils._delivery import key_certificates
 from ...module_utils._discovery import describe
+from ...module_utils._errors import FormatError
 from ...module_utils._formats import canonical, paths
-from ...module_utils._keys import pem
+from ...module_utils._keys import certificate_parts, pem
 from ...module_utils._usage.key_evidence import CertificateFacts
 from .._vault.contract import Vault
 from . import certificate_standing, delivered_certificates, exported_certificates, records, unexpired_certificates
@@ -36,6 +37,7 @@ from .person import DeliveredKey, Person
 #: The playbooks that deliver keys.
 PEOPLE = "people"
 DELIVER = "deliver"
+_CRL_DISTRIBUTION_POINTS = "2.5.29.31"
 
 
 @dataclass(frozen=True)
@@ -83,6 +85,37 @@ def list_delivered(vault: Vault, people: People, exports: Iterable[ExportedCerti
     return _add_cas(vault, _select_unexpired(in_use))
 
 
+def find_used_crls(vault: Vault, hosts: Iterable[str]) -> set[str]:
+    """Return the key identifiers of the CAs whose CRLs are known to be used. This reads all people and exports.
+
+    A CRL is used if a host's certificate needs it, a ``crl_file`` has it, or a delivered certificate or chain names it.
+    """
+    used: set[str] = set()
+    keys_by_host = observed_keys.read_all(vault, hosts)
+    for item in list_on_hosts(keys_by_host, NotedStates(vault, keys_by_host)):
+        used.update(item.cas.lineage)
+    for keys in keys_by_host.values():
+        for observed in keys.values():
+            used.update(observed.crls)
+
+    delivered = _describe_all_keys(person_notes.read_all(vault)[0].values())
+    delivered += map(_describe_export, exported_certificates.read_all(vault))
+    unexpired = _select_unexpired(delivered)
+    texts = delivered_certificates.find(vault, {item.key_id for item in unexpired})
+    for item in unexpired:
+        chain = _parse_chain(item.digest, texts[item.key_id])
+        used.update(Leaf(facts.der).ca_id for facts in chain if names_crl(facts.der))
+    return used
+
+
+def names_crl(der: bytes) -> bool:
+    """Return whether a certificate has a CRL distribution point."""
+    try:
+        return _CRL_DISTRIBUTION_POINTS in (certificate_parts.read(der, tolerant=True).extensions or {})
+    except FormatError:  # a CSR, or a certificate that no client can use
+        return False
+
+
 class DeliveredCas:
     """The CAs of the unexpired delivered certificates. A revoked certificate counts, because it needs its CRL."""
 
@@ -108,12 +141,8 @@ class DeliveredCas:
         """Add what the note lacks for all these people. Without them, read them only if the note has none."""
         if people is None:
             people = person_notes.read_all(self._vault)[0].values() if self.lacks_people() else ()
-        delivered = []
-        for person in people:
-            for delivery in person.deliveries:
-                delivered += [_describe_key(person, key) for key in delivery.keys]
         if people:
-            self._include(PEOPLE, delivered)
+            self._include(PEOPLE, _describe_all_keys(people))
 
     def include_exports(self) -> None:
         """Add the exports from before the note. That reads the log, once for a vault."""
@@ -170,6 +199,14 @@ def _describe_cas(host: str, found: Certificate) -> CaUse:
         not_before=found.not_before,
         not_after=found.not_after,
     )
+
+
+def _describe_all_keys(people: Iterable[Person]) -> list[CertificateInUse]:
+    delivered = []
+    for person in people:
+        for delivery in person.deliveries:
+            delivered += [_describe_key(person, key) for key in delivery.keys]
+    return delivered
 
 
 def _describe_key(person: Person, key: DeliveredKey) -> CertificateInUse:

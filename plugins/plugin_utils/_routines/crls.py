@@ -68,7 +68,7 @@ def renew_for_people(run: Run, entries: Iterable[object] | None, default_issuer:
 def renew_delivered(run: Run, issuers: Issuers, has_people: bool, has_exports: bool) -> list[Failure]:
     """Renew the CRLs that the host's delivered certificates need, and return the failures.
 
-    While none of them is due, an issuer's failure is only a warning. The arguments are those of a ``Station``.
+    A CA's failure is only a warning, unless a CRL that is used stays due. The arguments are those of a ``Station``.
     """
     station = delivered_crls.Station(run.play, run.scope, issuers, has_people, has_exports)
     entry = partial(key_services.run_as_station, station)
@@ -85,11 +85,23 @@ def renew_delivered(run: Run, issuers: Issuers, has_people: bool, has_exports: b
 
     found = [*map(Failure.read, plan["failures"]), *list_failures([*own, *searches])]
     distinct = {failure.message: failure for failure in found}
-    if distinct and plan["due"]:
+    if distinct and _is_used_crl_due(run, plan["due"], searches):
         return list(distinct.values())
-    for warning in [*distinct, *_warn_of_missing_cas(plan["due"], searches)]:
+    for warning in list(distinct) or _warn_of_missing_cas(plan["due"], searches):
         run.warn(warning)
     return []
+
+
+def _is_used_crl_due(run: Run, due: Iterable[str], searches: Iterable[_Search]) -> bool:
+    """Return whether a due CRL that no CA has renewed may be in use."""
+    remaining = set(due)
+    for _context, ticket in searches:
+        if ticket.answer.reply and not ticket.answer.failure:
+            remaining.difference_update(ticket.answer.reply["ca_ids"])
+    if not remaining:
+        return False
+    used = run.call(calls.LIST_USED_CRLS, calls.KeysOptions(keys=[]), "archiver", entry=key_services.list_used_crls)
+    return bool(used.failure) or not remaining.isdisjoint(used.values["ca_ids"])
 
 
 def _ask_declared(run: Run, ca: InventoryCa, needed: list[str]) -> _Search:

@@ -76,10 +76,13 @@ def _list_other_cas(run: Run, offers: Sequence[Offer]) -> list[dict[str, Any]]:
         if isinstance(settings, Mapping):
             asked.add(build_address(settings.get("host"), settings.get("key")))
     try:
-        declared = CaInventory(run.play.templar, run.play.variables, is_local=False).list_all(run.scope)
+        inventory = CaInventory(run.play.templar, run.play.variables, is_local=False)
+        declared = inventory.list_all(run.scope)
     except OptionError as error:
         run.warn(f"only the issuers were asked to revoke: {error}")
         return []
+    for reason in inventory.skipped:
+        run.warn(f"no revocation was sent to {reason}")
 
     others = []
     for ca in declared:

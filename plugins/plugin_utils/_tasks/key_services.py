@@ -85,6 +85,14 @@ def run_as_station(station: delivered_crls.Station, task: _Task) -> TaskResult:
     return delivered_crls.plan(station, task.describe_host(), task.transport == "local")
 
 
+def list_used_crls(task: _Task) -> TaskResult:
+    """Return which CRLs are known to be used. The host is not contacted."""
+    # Not at the top: most hosts deliver nothing.
+    from .._trust import delivered_crls
+
+    return delivered_crls.list_used(task.describe_host())
+
+
 def _select_items(task: _Task, keys: Collection[str]) -> list[protocol.KeyItem]:
     return [item for item in task.params["keys"] if item["key"] in keys]
 

@@ -48,6 +48,11 @@ class CaReport:
     is_changing: bool = False
     problem: ErrorRow | None = None
 
+    @property
+    def has_expired_crl(self) -> bool:
+        """Whether its current key's CRL has expired, and is not about to be renewed."""
+        return bool(self.crls) and not self.is_changing and _has_expired(self.crls[0])
+
 
 @dataclass(frozen=True)
 class Visit:

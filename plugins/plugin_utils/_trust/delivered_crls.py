@@ -58,6 +58,18 @@ class CrlPlan(TypedDict, total=False):
     failures: list[FailureValues]
 
 
+class UsedCrls(TypedDict):
+    """The return values of ``list_used``."""
+
+    ca_ids: list[str]
+
+
+def list_used(host: ManagedHost) -> TaskResult:
+    """Return the key identifiers of the CAs whose CRLs must not expire."""
+    used = certificates_in_use.find_used_crls(host.vault, host.all_names)
+    return {"changed": False, **UsedCrls(ca_ids=sorted(used))}
+
+
 def plan(station: Station, host: ManagedHost, is_local: bool) -> TaskResult:
     """Renew the CRLs of the issuers whose keys are files on the controller, and return a ``CrlPlan`` for the rest."""
     vault = host.vault

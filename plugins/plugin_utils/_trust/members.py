@@ -90,7 +90,9 @@ class Member:
         ca_inventory.refuse_facts(variables, names)
         scope = VariableScope(templar, variables)
         roots, crls = (scope.evaluate_fully(variables.get(name), name) for name in names)
-        cas = CaInventory(templar, variables, is_local).list_all(self._scope)
+        inventory = CaInventory(templar, variables, is_local)
+        cas = inventory.list_all(self._scope)
+        self._skipped = inventory.skipped
         self._lists = trust_lists.read(roots, crls if self._needs_crls else None, cas)
         trust_lists.add_single_cas(self._lists, items, cas)
         self._cas = trust_requests.select_cas(self._lists, cas, self._needs_crls)
@@ -117,7 +119,10 @@ class Member:
             )
             if reports[ca.name].is_predicted:
                 reports[ca.name].is_predicted = is_renewed or self._would_create(ca)
-        request = trust_requests.build(self._lists, self._cas, reports)
+        unread = trust_requests.find_unread_for_people(self._lists, self._cas, reports)
+        skipped = [*self._skipped, *unread.values()]
+        cas = [ca for ca in self._cas if ca.name not in unread]
+        request = trust_requests.build(self._lists, cas, reports, skipped)
         request["is_incident"] = self._caller == "compromise"
         request["replaced_keys"] = list(self._replaced_keys) if self._host.check_mode else []
         reply = self._host.connection.call(protocol.TRUST, request)
@@ -129,6 +134,7 @@ class Member:
         for path in dict.fromkeys(path for row in reply.results for path in row["written"]):
             self._host.show(escape_controls(f"{self._host.name}: {path} {verb} updated"))
         warnings = _warn_of_banned_roots(request)
+        warnings += [f"Members keep their entries, and get nothing new, from {reason}" for reason in skipped]
         warnings += self._record_crls(reply.results)
         result = add_warnings(dict(reply.raw), warnings)
         changed_keys = [row["key"] for row in reply.results if row["written"]]

@@ -7,6 +7,7 @@
 - A root comes from the controller, or from the host that ``keyops_trusted_roots`` names for it.
 - The vault's copy of such a root counts only if it has signed itself and a declared CA that this run has reached.
 - A CA that may be under the roots and has not answered leaves a gap, and the member keeps its entries.
+- The gap of a CA that serves only people is optional, because a server's job need not have access to that CA.
 """
 
 from __future__ import annotations
@@ -43,8 +44,32 @@ def select_cas(lists: TrustLists, cas: Sequence[InventoryCa], needs_crls: bool) 
     return selected
 
 
-def build(lists: TrustLists, cas: Sequence[InventoryCa], reports: Mapping[str, CaReport]) -> TrustRequest:
-    """Return the request for a member. ``reports`` has the answer of each CA by its name."""
+def find_unread_for_people(
+    lists: TrustLists, cas: Sequence[InventoryCa], reports: Mapping[str, CaReport]
+) -> dict[str, str]:
+    """Return, by name, why a CA has no valid CRL, if it serves only people and the member does not name it."""
+    named = {*lists.root_names, *lists.single_names.values()}
+    unread = {}
+    for ca in cas:
+        report = reports[ca.name]
+        if not ca.is_only_for_people or ca.name in named or report.is_excluded:
+            continue
+        if report.problem:
+            unread[ca.name] = f"{ca.describe()}: {report.problem['message']}"
+        elif report.has_expired_crl:
+            unread[ca.name] = f"{ca.describe()}: its CRL has expired; run people with access to its key"
+    return unread
+
+
+def build(
+    lists: TrustLists, cas: Sequence[InventoryCa], reports: Mapping[str, CaReport], skipped: Sequence[str]
+) -> TrustRequest:
+    """Return the request for a member.
+
+    Args:
+        reports: The answer of each CA, by its name.
+        skipped: Why CAs that serve only people are not among ``cas``.
+    """
     declared_roots = []
     root_gaps = []
     for ca in cas:
@@ -82,6 +107,11 @@ def build(lists: TrustLists, cas: Sequence[InventoryCa], reports: Mapping[str, C
         request["gaps"]["crl_file"] = _describe_gap(silent, cas, reports)
     elif any(reports[ca.name].is_changing for ca in relevant):
         request["gaps"]["crl_file"] = _predict_new_crl()
+    elif skipped:
+        error: ErrorRow = {"class": StateError.__name__, "message": ". Also, ".join(skipped)}
+        request["gaps"]["crl_file"] = Gap(
+            error=error, can_wait=False, is_predicted=False, is_unsigned=False, is_optional=True
+        )
     return request
 
 
@@ -109,6 +139,7 @@ def _describe_gap(silent: Sequence[InventoryCa], cas: Sequence[InventoryCa], rep
         can_wait=all(problem["class"] == HostError.__name__ for problem in problems),
         is_predicted=all(reports[ca.name].is_predicted for ca in silent),
         is_unsigned=False,
+        is_optional=False,
     )
 
 
@@ -119,6 +150,7 @@ def _predict_new_crl() -> Gap:
         can_wait=False,
         is_predicted=True,
         is_unsigned=True,
+        is_optional=False,
     )
 
 

@@ -182,3 +182,27 @@ def test_members_get_the_crl_of_an_issuer_that_only_an_entry_for_people_names(fl
 
     [crl] = fleet.directory.glob("ca1/ca-records/*/crl.pem")
     assert crl.read_text() in fleet.read("crl_file")
+
+    Path(fleet.issuing["certificate"]).unlink()
+    assert "Members keep their entries" in fleet.run("rotate", limit="web1").screen
+    assert crl.read_text() in fleet.read("crl_file")
+
+    Path(fleet.members[0]["crl_file"]).unlink()
+    fleet.run("provision", limit="web1")
+    assert fleet.read("crl_file").count("BEGIN") == 1
+
+
+@pytest.mark.parametrize("has_member", [False, True])
+def test_a_due_crl_that_no_certificate_names_fails_the_run_only_for_a_member(fleet, clock, has_member):
+    fleet.hosts["web2"]["keyops_issuer"] = build_issuer(fleet.issuing, "ca1")
+    deliver(fleet, "people")
+    if has_member:
+        fleet.hosts["web1"]["keyops_keys"] = [{**fleet.members[0], "issuer": build_issuer(fleet.root, "safe")}]
+        fleet.run("provision", limit="web1")
+    fleet.unreachable = {"ca1"}
+    clock.advance(days=15)
+
+    if has_member:
+        fleet.run("people", fails_with="cannot renew its CRL")
+    else:
+        assert "cannot renew its CRL" in fleet.run("people").screen

@@ -1,0 +1,58 @@
+# Copyright: keyops.lifecycle contributors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+
+"""A job may lack the variables to which those for people refer."""
+
+import uuid
+from unittest.mock import Mock
+
+import pytest
+from ansible import template
+from ansible.parsing.dataloader import DataLoader
+
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run
+
+TEMPLAR = template.Templar(loader=DataLoader())
+trust = getattr(template, "trust_as_template", str)
+UNDEFINED = trust("{{ only_for_people }}")
+CA = {"host": "ca1", "key": "/ca.key", "certificate": "/ca.pem"}
+
+
+def open_inventory(entries, passphrase):
+    variables = {
+        "inventory_hostname": "station",
+        "groups": {"all": ["station"]},
+        "keyops_keys": [{"key": "/www.key", "issuer": {"authority": {**CA, "key_passphrase": passphrase}}}],
+        "keyops_people_keys": entries,
+    }
+    return CaInventory(TEMPLAR, variables, is_local=False)
+
+
+@pytest.mark.parametrize(
+    "entries", [UNDEFINED, [{"issuer": UNDEFINED}], [{"issuer": {"authority": {**CA, "key": UNDEFINED}}}]]
+)
+def test_undefined_issuer_of_people_is_skipped_and_named(entries):
+    inventory = open_inventory(entries, "the servers' passphrase")
+    [ca] = inventory.list_all(uuid.uuid4().hex)
+    [reason] = inventory.skipped
+    assert "only_for_people" in reason
+    assert inventory.read_secrets(ca)["key_passphrase"] == "the servers' passphrase"
+
+
+@pytest.mark.parametrize(
+    ("of_servers", "of_people"), [("a known passphrase", UNDEFINED), (UNDEFINED, "a known passphrase")]
+)
+def test_either_declaration_supplies_the_secrets_of_a_common_ca(of_servers, of_people):
+    inventory = open_inventory([{"issuer": {"authority": {**CA, "key_passphrase": of_people}}}], of_servers)
+    [ca] = inventory.list_all(uuid.uuid4().hex)
+    assert not ca.is_only_for_people
+    assert inventory.read_secrets(ca)["key_passphrase"] == "a known passphrase"
+
+
+def test_only_an_undefined_value_makes_a_variable_count_as_unset():
+    variables = {"undefined": UNDEFINED, "invalid": trust("{{ 1 + }}"), "plain": "helpdesk.pem"}
+    run = Mock(play=Mock(templar=TEMPLAR, variables=variables))
+    assert Run.find_unset(run, [*variables, "absent"]) == ["undefined"]
+    run.warn.assert_called_once()
