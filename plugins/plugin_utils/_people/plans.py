@@ -112,9 +112,10 @@ def plan(wanted: Wanted, observed: Observed) -> Plan:
 
 
 def _explain_newer_note(path: str) -> str:
+    remedy = offer("Upgrade the collection on this controller", "correct")
     return (
         f"the note {path} in the vault has the format of a newer release, so nothing was changed for this person. "
-        "Upgrade the collection on this controller. Until then, compromise can revoke their certificates"
+        f"{remedy}. Until then, compromise can revoke their certificates"
     )
 
 

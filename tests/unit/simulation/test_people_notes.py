@@ -85,3 +85,20 @@ def test_rebuilt_station_publishes_no_certificate_for_a_former_address(staff_sit
 
     assert "not added to the address book" in staff_site.run().screen
     assert not read_book(staff_site)
+
+
+@pytest.mark.system
+def test_nothing_is_written_after_a_note_in_a_newer_format(staff_site, monkeypatch):
+    person = staff_site.supply()
+    with connect(staff_site) as vault, monkeypatch.context() as patch:
+        noted = person_notes.read_all(vault)[0][person.id]
+        patch.setattr(person_notes, "_FORMAT", "keyops-person/99")
+        (newer,) = person_notes.add(vault, [noted])
+    colleague = staff_site.staff.hire()
+
+    outcome = staff_site.run(**staff_site.order(person, "lost_device"))
+
+    assert not outcome.succeeded and "format of a newer release" in outcome.screen
+    assert staff_site.take(colleague)
+    with connect(staff_site) as vault:
+        assert person_notes.read_all(vault)[0][person.id].revision == newer.revision
