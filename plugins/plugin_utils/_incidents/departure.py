@@ -51,6 +51,11 @@ _SPARED_BY_LIST_STEP = (
     "To keep it, give its item another key_owner and run provision. To revoke it, give it an item with state: absent, "
     "and run compromise with keyops_departed_owner"
 )
+_NOT_COVERED = "NOT covered; if this key_owner is the same person"
+_NOT_COVERED_BY_LIST = (
+    f"{_NOT_COVERED}, add it to former_owners. If it is a host or now another person's address, run compromise with "
+    "the certificate as keyops_compromised_certificate"
+)
 _STILL_ON_HOSTS = "May still be on hosts; give each an item with state: absent, and run provision"
 
 
@@ -136,8 +141,9 @@ class Departure:
             (_STILL_ON_HOSTS, [copy.describe() for copy in own_copies]),
         ]
         manual_steps = self._list_manual_steps(passed_copies)
-        if spared and former_owners is not None:
+        if former_owners is not None:
             manual_steps += [f"{_SPARED}: {line}. {_SPARED_BY_LIST_STEP}" for line in sorted(spared.values())]
+            manual_steps += [f"{line} is {_NOT_COVERED_BY_LIST}" for line in self._list_uncovered(known, selected)]
         elif spared:
             manual_steps.append(_SPARED_STEP)
         changed = not has_left or bool(revoked.newly_revoked)
@@ -251,6 +257,11 @@ class Departure:
             steps.append(f"Replace {copy.host}:{copy.location}, unless its new owner is the same person: {command}")
         return steps
 
+    def _list_uncovered(self, known: KnownKeys, selected: OwnerKeys) -> list[str]:
+        """Return a line for each certificate that may be the person's under another key owner."""
+        related = [f"{name}: {certificate.summary}" for name, certificate in owner_keys.list_related(known, selected)]
+        return related + owner_keys.list_same_address(known, selected, self.owner)
+
     def _list_sections(
         self,
         known: KnownKeys,
@@ -265,13 +276,11 @@ class Departure:
         disk_keys = {key_id for key_id in archived if locations.is_disk(known.latest[key_id].location)}
         uncertified = _describe_keys(known, copies, selected.key_ids - certified - disk_keys)
         uncertified += [f"{item.host}:{item.location}" for item in own_items if not known.list_keys_of(item)]
-        related = [f"{name}: {certificate.summary}" for name, certificate in owner_keys.list_related(known, selected)]
-        related += owner_keys.list_same_address(known, selected, self.owner)
         return [
             ("Would be recorded as having left" if self.check_mode else "Has left", [self.owner]),
             *revoked.list_sections(self.check_mode),
             ("Not revoked, because it is a server's, a CA's or a team's", [one.summary for one in selected.mentions]),
-            ("NOT covered; if this key_owner is the same person, repeat the command with that name", related),
+            (f"{_NOT_COVERED}, repeat the command with that name", self._list_uncovered(known, selected)),
             ("No unexpired certificate is known; have any that exists revoked by its CA", uncertified),
             ("Archives, which are left as they are", _describe_keys(known, copies, archived)),
             ("Items that are no longer provisioned or renewed", [f"{item.host}:{item.location}" for item in own_items]),

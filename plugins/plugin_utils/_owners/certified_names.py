@@ -11,7 +11,7 @@ and must outlive that person's departure.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ...module_utils._errors import FormatError, record_missing_library
@@ -39,11 +39,13 @@ class CertifiedNames:
         is_personal: Whether they identify its holder rather than a contact.
         is_server: Whether a TLS server can present it. A workstation's certificate for client authentication may name
             a host too, so a host's name counts only if no extended key usage restricts the certificate.
+        common_name: That of a certificate's subject; empty for a CSR.
     """
 
     addresses: frozenset[str] = frozenset()
     is_personal: bool = False
     is_server: bool = False
+    common_name: str = field(default="", compare=False)
 
     def list_people(self, key_owner: str) -> frozenset[str]:
         """Return the addresses whose departure ends the certificate, given the owner of its key.
@@ -62,6 +64,7 @@ def read_certificate(der: bytes) -> CertifiedNames:
         certificate = x509_loading.load_certificate(der)
         with x509_loading.translate_errors():
             addresses = email_addresses.read(certificate)
+            common_names = certificate.subject.get_attributes_for_oid(x509.OID_COMMON_NAME)
             extensions = [extension.value for extension in certificate.extensions]
     except FormatError:
         return CertifiedNames()
@@ -77,7 +80,8 @@ def read_certificate(der: bytes) -> CertifiedNames:
         elif isinstance(extension, x509.BasicConstraints):
             is_ca = extension.ca
     names_host = any(isinstance(name, (x509.DNSName, x509.IPAddress)) for name in alt_names)
-    names = _classify(addresses, purposes, names_host, is_ca)
+    common_name = " ".join(str(attribute.value) for attribute in common_names)
+    names = replace(_classify(addresses, purposes, names_host, is_ca), common_name=common_name)
     if not (alt_names or purposes):  # it may be an old certificate of a server that is named only in the subject
         return replace(names, is_personal=False)
     return names

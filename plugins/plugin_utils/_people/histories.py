@@ -19,13 +19,15 @@ from functools import cached_property
 from ...module_utils._algorithms import can_only_agree, is_kem
 from ...module_utils._formats import spoken_code
 from ...module_utils._formats.names import join_first
+from ...module_utils._formats.record import Record
 from ...module_utils._protocol import _people_keys as protocol
 from .._archive import certificate_addresses
 from .._ledger import delivered_certificates, destroyed_archives, freeze_standing, key_movements, records, standing
 from .._ledger.owner_spellings import normalize
 from .._ledger.people import Concerned
 from .._ledger.person import FOR_DEVICES, Cause, DeliveredKey, Delivery, Person, Stage
-from . import orders
+from .._owners import certified_names
+from . import orders, row_changes
 from .archived_keys import ArchivedKeys
 from .packing import Parcel
 from .people_run import PeopleRun
@@ -160,10 +162,8 @@ class Histories:
         recipient = f"{delivery.name} <{delivery.addresses[0]}>, id {person.id}"
         reason = f"All decryption keys for {recipient}, {_OCCASIONS[order.kind]}: {order.reason}"
         keys = [key for key in delivery.keys if key.key_owner == owner]
-        foreign = self._list_foreign_addresses(person, keys)
-        if foreign:
-            listed = join_first(foreign, _MAX_NAMED_ADDRESSES)
-            caution = f"a requested key was certified for an address that is now another person's: {listed}"
+        caution = self._find_caution(person, delivery, keys)
+        if caution:
             self.run.warnings.append(f"{person.id}: {caution}. The agents should approve only if it was theirs then")
             reason = f"CAUTION, {caution[:_MAX_CAUTION_LENGTH]}. {reason}"
         return protocol.HistoryRequest(
@@ -175,12 +175,24 @@ class Histories:
             wanted=[{"key_id": key.key_id, "key": self._locate(delivery, key)} for key in keys],
         )
 
-    def _list_foreign_addresses(self, person: Person, keys: Sequence[DeliveredKey]) -> list[str]:
+    def _find_caution(self, person: Person, delivery: Delivery, keys: Sequence[DeliveredKey]) -> str:
+        """Return why one of these keys may not be the person's; otherwise ""."""
+        revisions: list[Record] = []
+        for of_key in records.read_valid(self.run.host.vault, [key.key_id for key in keys]).values():
+            revisions += of_key
+        addresses_by_doubt = {
+            "an address that is now another person's": self._list_foreign_addresses(person, revisions),
+            "another name and address, so it may be another person's": _list_predecessors(person, delivery, revisions),
+        }
+        doubts = []
+        for doubt, addresses in addresses_by_doubt.items():
+            if addresses:
+                doubts.append(f"{doubt}: {join_first(addresses, _MAX_NAMED_ADDRESSES)}")
+        return f"a requested key was certified for {'; and for '.join(doubts)}" if doubts else ""
+
+    def _list_foreign_addresses(self, person: Person, revisions: Sequence[Record]) -> list[str]:
         """Return the addresses in these keys' certificates that the person no longer has, and another does."""
-        certified: set[str] = set()
-        for revisions in records.read_valid(self.run.host.vault, [key.key_id for key in keys]).values():
-            certified.update(certificate_addresses.collect(revisions))
-        certified.difference_update(person.addresses)
+        certified = certificate_addresses.collect(revisions).difference(person.addresses)
 
         own_ids = set(map(normalize, [person.id, *person.former_owners]))
         foreign: set[str] = set()
@@ -207,6 +219,16 @@ class Histories:
         banned = standing.find_banned(vault, key_ids)
         keys = tuple(replace(key, was_banned=key.key_id in banned) for key in delivery.keys)
         return Parcel(person.normalized_id, replace(delivery, keys=keys), packed)
+
+
+def _list_predecessors(person: Person, delivery: Delivery, revisions: Sequence[Record]) -> list[str]:
+    """Return the row's former addresses in those certificates that have nothing in common with the recipient."""
+    addresses: set[str] = set()
+    for der in certificate_addresses.list_certificates(revisions):
+        names = certified_names.read_certificate(der)
+        if row_changes.may_be_other_person(delivery, names.common_name, names.addresses):
+            addresses |= names.addresses
+    return sorted(addresses.intersection(person.former_addresses))
 
 
 def read_results(run: PeopleRun, results: Sequence[protocol.HistoryResult]) -> None:

@@ -145,9 +145,9 @@ def _build_empty_station() -> protocol.Station:
 
 
 def add_earlier_keys(host: ManagedHost, observed: Observed, wanted: Wanted, warnings: list[str]) -> Observed:
-    """Add, for each person who has lost a device, their keys from outside their files.
+    """Add, for each person who has lost a device, the keys that their note does not account for.
 
-    A repeated order gets those that it has missed, because a former owner was named only later.
+    A repeated order gets those that it has missed, because a former owner was named, or a vault merged, only later.
     """
     rows = {row.normalized_id: row for row in wanted.staff.rows}
     everyone = observed.people.by_id
@@ -157,10 +157,8 @@ def add_earlier_keys(host: ManagedHost, observed: Observed, wanted: Wanted, warn
         if kind is not Cause.LOST_DEVICE:
             continue
         person = everyone.get(person_id)
-        source = rows.get(person_id) or everyone[person_id]
+        affected[person_id] = rows.get(person_id) or everyone[person_id]
         repeated[person_id] = orders.find_repeated(person, kind, wanted.reason, observed.now) if person else None
-        if source.former_owners or not repeated[person_id]:
-            affected[person_id] = source
     if not affected:
         return observed
 

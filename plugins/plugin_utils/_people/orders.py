@@ -52,16 +52,26 @@ def resolve(
 
 
 def _index_names(staff: StaffList, people: People, confirmed: Collection[str]) -> dict[str, set[str]]:
-    """Return the people that each name may mean. An address means a leaver only if no other person has it."""
+    """Return the people that each name may mean. A leaver's address passes on only as another's main address."""
+    leavers = set(people.departed)
     addresses = {person_id: person.addresses for person_id, person in people.by_id.items()}
     for person_id, change in row_changes.classify(staff, people, times.now().date(), confirmed=confirmed).items():
         if not change.is_held:  # a mixed row would lead to another person's keys
             addresses[person_id] = change.row.addresses
+        if change.kind is row_changes.Kind.LEAVES:
+            leavers.add(person_id)
     ids_by_name: dict[str, set[str]] = {}
     for person_id, own in addresses.items():
         for address in own:
             ids_by_name.setdefault(address, set()).add(person_id)
     ids_by_name = {address: ids - people.departed or ids for address, ids in ids_by_name.items()}
+
+    main_addresses = {own[0] for person_id, own in addresses.items() if own and person_id not in leavers}
+    aliases = {address for address, ids in ids_by_name.items() if ids - leavers} - main_addresses
+    for person_id in leavers & people.by_id.keys():
+        leaver = people.by_id[person_id]
+        for address in aliases.intersection(leaver.addresses + leaver.former_addresses):
+            ids_by_name[address].add(person_id)
     ids_by_name.update({person_id: {person_id} for person_id in addresses})
     return ids_by_name
 
@@ -71,7 +81,7 @@ def _select(name: str, ids_by_name: Mapping[str, set[str]], variable: str) -> st
     if len(person_ids) == 1:
         return min(person_ids)
     if person_ids:
-        problem = f"{name!r} is the address of the ids {', '.join(sorted(person_ids))}"
+        problem = f"{name!r} is or was the address of the ids {', '.join(sorted(person_ids))}"
     else:
         problem = f"no person has the id or the address {name!r}{suggest(normalize(name), ids_by_name)}"
     remedy = offer("Give the person's id", "correct")

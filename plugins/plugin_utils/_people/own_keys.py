@@ -30,7 +30,7 @@ _REMEDY = "If it must be, run compromise with keyops_compromised_keys={key_id}"
 
 
 def select_earlier(known: KnownKeys, person_id: str, former_owners: Collection[str]) -> tuple[set[str], list[str]]:
-    """Return the certified keys that a person has got otherwise than in their files, and warnings of spared ones."""
+    """Return the certified keys of a person that their note does not account for, and warnings of spared ones."""
     own_id = normalize(person_id)
     former_ids = known.people.keys() & set(map(normalize, former_owners))
     key_ids = set(owner_keys.select(known, (), own_id, former_owners).key_ids)
@@ -43,7 +43,7 @@ def select_earlier(known: KnownKeys, person_id: str, former_owners: Collection[s
     warnings = []
     for key_id in sorted(key_ids & certified):
         ownership = known.latest[key_id]
-        if WORK_DIRECTORY in ownership.location and normalize(ownership.owner) == own_id:
+        if own_id in known.people and _is_noted(known.people[own_id], key_id, ownership.location):
             continue  # the person's note shows whether it has reached a file
         if key_id not in known.archived and not KeyLocation.parse(ownership.location).file:
             warnings.append(_explain_spared(person_id, key_id, "it cannot leave its token"))
@@ -52,6 +52,13 @@ def select_earlier(known: KnownKeys, person_id: str, former_owners: Collection[s
         else:
             selected.add(key_id)
     return selected, warnings
+
+
+def _is_noted(person: Person, key_id: str, location: str) -> bool:
+    """Return whether a key was generated for a delivery in the note. A merge can bring back those of others."""
+    if key_id in person.list_generated_key_ids():
+        return True
+    return any(delivery.is_in_progress and f"/{delivery.token}/" in location for delivery in person.deliveries)
 
 
 def _has_services(known: KnownKeys, key_id: str) -> bool:

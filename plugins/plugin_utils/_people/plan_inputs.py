@@ -67,7 +67,7 @@ class Observed:
         adoptable: By normalized ID, the keys that a person already has, and that may count as current.
         facts: The issuers of the keys, and the defects of their archives.
         signing_certificates: Those that a CA has issued for archived keys.
-        earlier_keys: By the normalized ID of each person who has lost a device, their keys from outside their files.
+        earlier_keys: By the normalized ID of each person who has lost a device, the keys that their note lacks.
         forgotten_keys: By normalized ID, the keys that the station has delivered, and that the vault lacks.
         is_station_known: False if the station could not be inspected. ``station`` is then empty, and shows nothing.
     """

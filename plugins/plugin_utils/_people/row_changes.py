@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import datetime
 import enum
+import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 
@@ -91,6 +92,16 @@ def has_same_names(
     return _is_namesake(first, second) and not mail_domains.select(differing, domains)
 
 
+def may_be_other_person(person: Person | Delivery, name: str, addresses: Collection[str]) -> bool:
+    """Return whether a person has neither one of these addresses nor a word of this name. Initials do not count."""
+    return set(person.addresses).isdisjoint(addresses) and _list_words(person.name).isdisjoint(_list_words(name))
+
+
+def _list_words(name: str) -> set[str]:
+    folded = _fold(name)
+    return set(re.findall(r"\w{2,}", folded) or folded.split())
+
+
 def _is_namesake(first: Person | Delivery | Row, second: Person | Delivery | Row) -> bool:
     return _fold(first.name) == _fold(second.name)
 
@@ -109,10 +120,21 @@ def _classify_known(person: Person, row: Row, today: datetime.date, staff: Staff
         warning = f"{person.id} had left on {person.left}, and returns with new keys. If that is wrong, correct the row"
         return RowChange(Kind.RETURNS, row, warning)
     if not has_same_names(person, row, staff.domains):
-        return RowChange(Kind.CHANGED, row, _warn_of_former_upn(person, row))
+        warnings = [_warn_of_other_person(person, row), _warn_of_former_upn(person, row)]
+        return RowChange(Kind.CHANGED, row, ". ".join(filter(None, warnings)))
     if not logins.has_same_upn(person, row):
         return RowChange(Kind.NEW_UPN, row, _warn_of_former_upn(person, row))
     return RowChange(Kind.UNCHANGED if _format_names(person) == _format_names(row) else Kind.RESPELLED, row)
+
+
+def _warn_of_other_person(person: Person, row: Row) -> str:
+    if not may_be_other_person(person, row.name, row.addresses):
+        return ""
+    return (
+        f"{_describe(row)} may be another person than {escape_controls(_format_names(person))}, who had this id, and "
+        "whose keys an order for a device would request. If so, restore the row with a past date in the column left, "
+        "and give the new person a new id"
+    )
 
 
 def _warn_of_former_upn(person: Person, row: Row) -> str:

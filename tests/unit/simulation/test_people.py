@@ -494,6 +494,21 @@ def test_an_order_for_a_device_names_the_keys_of_other_owners_again(staff_site):
 
 
 @pytest.mark.system
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("keeps_name", [False, True])
+def test_the_agents_are_cautioned_if_a_row_has_become_another_person(staff_site, keeps_name):
+    person = staff_site.supply()
+    person.set_addresses("dan@example.com")
+    if not keeps_name:
+        person.names.append("Dan Eck")
+    _succeed(staff_site)
+
+    outcome = _succeed(staff_site, **staff_site.order(person, "add_device"))
+
+    assert ("certified for another name and address" in outcome.screen) != keeps_name
+
+
+@pytest.mark.system
 def test_the_agents_are_told_of_a_key_whose_address_has_passed_on(staff_site):
     person = staff_site.supply()
     address = person.addresses[0]

@@ -94,6 +94,37 @@ def test_a_repeated_order_covers_a_former_owner_who_was_named_meanwhile(staff_si
     assert run(staff_site, "people", **order).artifacts["keyops_result"]["counts"]["changed"] == 0
 
 
+def test_a_departure_names_what_it_has_not_covered(staff_site):
+    person = staff_site.supply()
+    host = staff_site.simulation.world.add_host("mail")
+    host.items["mail"]["request"]["subject_alt_name"] = [f"email:{person.addresses[0]}"]
+    assert staff_site.simulation.run(Run("provision", limit=host.name)).succeeded
+    person.left = PAST
+
+    assert "NOT covered" in staff_site.run().screen
+
+
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("is_repeated", [True, False])
+def test_a_lost_device_includes_the_keys_that_a_merge_has_brought_back(staff_site, tmp_path, is_repeated):
+    simulation = staff_site.simulation
+    staff_site.supply()
+    backups.back_up(simulation, None)
+    person = staff_site.supply()
+    newer = shutil.copy(simulation.world.vault_path, tmp_path / "newer.db")
+    backups.restore_vault(simulation, simulation.notes["backups"][0])
+    assert run(staff_site, "merge", keyops_accept_rollback="disk failure").succeeded
+    staff_site.clock.advance(days=1)
+    order = staff_site.order(person, "lost_device")
+    assert staff_site.run(**(order if is_repeated else {})).succeeded
+    assert run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found").succeeded
+
+    outcome = run(staff_site, "people", **order)
+
+    assert outcome.succeeded, outcome.message
+    assert list_revoked(staff_site, person) == [True, True]
+
+
 def test_a_forged_note_ends_no_key_of_a_server_or_a_colleague(staff_site):
     (www,) = provision_for(staff_site, "e001", "www")
     person = staff_site.supply()

@@ -452,6 +452,36 @@ def test_leaver_can_only_report_a_lost_device(company):
     assert list_revocations(plan) and not list_started(plan)
 
 
+@pytest.mark.parametrize("is_recorded", [False, True])
+@pytest.mark.parametrize("kept", [ANNA.addresses, ("deleted@example.com",)])
+def test_leavers_address_that_is_an_alias_needs_the_id(company, kept, is_recorded):
+    leaver = replace(ANNA, left=datetime.date(2020, 1, 31), addresses=kept)
+    company.rows = [leaver, replace(BEN, addresses=BEN.addresses + ANNA.addresses)]
+    if is_recorded:
+        company.run()
+    with pytest.raises(OptionError, match="ids 007, 8"):
+        orders.resolve({Cause.LOST_DEVICE: ANNA.addresses}, StaffList(company.rows, [], []), company.people)
+
+
+def test_leavers_address_names_the_person_whose_main_address_it_is(company):
+    company.rows = [replace(ANNA, left=PAST), replace(BEN, addresses=ANNA.addresses)]
+    company.run()
+    resolved = orders.resolve({Cause.RESEND: ANNA.addresses}, StaffList(company.rows, [], []), company.people)
+    assert resolved == {"8": Cause.RESEND}
+
+
+@pytest.mark.parametrize(
+    ("name", "address", "warns"),
+    [("Dan M. Eck", "dan", True), ("Dan Eck", "anna", False), ("ECK-BERG, A.", "eck", False)],
+)
+def test_row_that_keeps_no_address_and_no_word_may_be_another_person(name, address, warns):
+    company = Company(replace(ANNA, name="Anna M. Berg")).settle()
+    company.rows = [Row(ANNA.id, name, (f"{address}@example.com",))]
+    plan = company.plan()
+    assert list_started(plan)
+    assert ("may be another person" in plan.changes["007"].message) == warns
+
+
 def test_orders_name_people_by_id_or_address(company):
     names = {Cause.RESEND: ["Anna@Example.com"], Cause.LOST_DEVICE: ["8"]}
     resolved = orders.resolve(names, StaffList(company.rows, [], []), company.people)
