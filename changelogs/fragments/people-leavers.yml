@@ -5,3 +5,5 @@ bugfixes:
   - people - a lost device also bans and revokes the keys that a merge has brought back.
   - people - a departure names the certificates with the person's address that it has not covered.
   - people - a row that keeps neither an address nor a word of its name causes a warning, and a caution to the agents.
+  - people - a certificate that the issuer ``authority`` has revoked leaves the address book, even if a restored vault
+    lacks the revocation.

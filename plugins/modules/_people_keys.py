@@ -150,6 +150,11 @@ assumed_cas:
   description: By key identifier, the expiry of each CA with which the run has planned. Null after an obstacle.
   returned: success
   type: dict
+assumed_valid:
+  description: The IDs of the keys that count as not revoked, if only a task can ask an issuer about them.
+  returned: success
+  type: list
+  elements: str
 problem:
   description: The C(msg) and C(error_class) with which the role fails at its end. Null if nobody has a problem.
   returned: success

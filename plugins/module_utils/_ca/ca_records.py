@@ -216,6 +216,10 @@ class Records:
             revocations[revocation.serial] = revocation
         return revocations
 
+    def read_revoked_keys(self) -> dict[str, str]:
+        """Return the key ID of each revoked certificate by serial number. Raise StateError if a record is damaged."""
+        return {serial: revocation.key_id for serial, revocation in self.read_revocations().items()}
+
     def _has_file(self, subdirectory: str, suffix: str) -> bool:
         """Return whether a subdirectory has a file with this suffix, without listing all of it."""
         path = os.path.join(self.path, subdirectory)

@@ -14,12 +14,14 @@ NOTES_NEEDED = "notes needed"
 BANS_NEEDED = "bans needed"
 
 
-class _Bans(TypedDict, total=False):
+class _Optional(TypedDict, total=False):
     #: The IDs of the CA's former keys that are banned.
     banned: list[str]
+    #: Asks for the extra result ``revoked_keys``: the key ID of each revoked certificate, by serial number.
+    lists_revoked: bool
 
 
-class Notes(_Bans):
+class Notes(_Optional):
     """The relay to a CA. A task without a vault sends none."""
 
     #: The unexpired PEM certificates, of any CA, that the vault notes as revoked; None if they are not read yet.

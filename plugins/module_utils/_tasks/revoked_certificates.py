@@ -91,6 +91,10 @@ def run(task: HostTask[protocol.Options]) -> FlowResult[str, RevocationRow]:
         )
     if days is not None or task.params.get("offline"):
         extra["ca_copy"] = ca_copy.build(task.params, ca, warnings)
+    notes = task.read_relay(protocol.REVOKE)
+    if notes and notes.get("lists_revoked"):
+        records = Records(task.params["records"], task.params["certificate"], ca.key_id)
+        extra["revoked_keys"] = records.read_revoked_keys()
     return replace(outcome, warnings=list(dict.fromkeys([*outcome.warnings, *warnings])), extra=extra)
 
 

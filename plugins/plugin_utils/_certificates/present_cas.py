@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 
-"""Answer which key and expiry a CA on another host has: by its last reply in this run, or else by the vault's copy."""
+"""Answer which key, expiry and revocations a CA on another host has: by its replies in this run, or by the vault."""
 
 from __future__ import annotations
 
@@ -48,6 +48,22 @@ def read(vault: Vault, settings: Mapping[str, Any]) -> PresentCa | None:
         return announced
     copy = absent_cas.read_copy(vault, _get_host(settings), str(settings["key"]))
     return PresentCa(copy.id, copy.not_after) if copy else None
+
+
+def announce_revoked_keys(host: str, certificate: str, reported: object) -> None:
+    """Note a CA's result ``revoked_keys``, if it has one, for the rest of the run."""
+    if reported and isinstance(reported, dict):
+        revoked = {serial: str(key_id) for serial, key_id in reported.items()}
+        run_notes.add(f"revoked by {_name_topic(host, certificate)}", json.dumps(revoked))
+
+
+def read_revoked_keys(settings: Mapping[str, Any]) -> dict[str, str]:
+    """Return, by serial number, the key IDs of the certificates that this CA has reported as revoked in this run."""
+    topic = _name_topic(_get_host(settings), str(settings["certificate"]))
+    revoked: dict[str, str] = {}
+    for note in run_notes.read(f"revoked by {topic}"):
+        revoked.update(json.loads(note))
+    return revoked
 
 
 def _get_host(settings: Mapping[str, Any]) -> str:

@@ -84,17 +84,23 @@ class RenewCrl(CaErrand[None]):
     Attributes:
         days: The validity period of the CA's certificates.
         dependants: The host's keys that may be due if a CA has changed.
+        lists_revoked: Whether the reply must also show what the CA has revoked.
     """
 
     has_common_answer: ClassVar[bool] = True
 
     days: object
     dependants: Mapping[str, ca_dependants.Dependant]
+    lists_revoked: bool = False
 
     @classmethod
     def perform(cls, errands: Sequence[RenewCrl], supplies: Supplies) -> Sequence[Answer[None]]:
+        from .._tasks import revoked_certificates
+
         options = calls.CrlOptions(days=errands[0].days, create_crl=False)
-        result = supplies.call(calls.UPDATE_CRL, options, _select_settings(supplies, _CA_SETTINGS))
+        lists_revoked = any(errand.lists_revoked for errand in errands)
+        entry = partial(revoked_certificates.run, lists_revoked=True) if lists_revoked else None
+        result = supplies.call(calls.UPDATE_CRL, options, _select_settings(supplies, _CA_SETTINGS), entry)
         return [Answer(failure=result.failure)]
 
     def is_news(self, answer: Answer[None]) -> bool:

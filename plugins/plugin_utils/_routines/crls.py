@@ -27,7 +27,9 @@ Renewal = tuple[str, Ticket[Any]]
 _Search = tuple[str, Ticket[calls.NeededCrlValues]]
 
 
-def ask_issuers(run: Run, issuers: Issuers, dependants: Mapping[str, ca_dependants.Dependant]) -> list[Renewal]:
+def ask_issuers(
+    run: Run, issuers: Issuers, dependants: Mapping[str, ca_dependants.Dependant], lists_revoked: bool = False
+) -> list[Renewal]:
     """Send an errand to each CA on a host or a token."""
     sent: list[Renewal] = []
     for renewal in crl_renewals.select(issuers):
@@ -41,6 +43,7 @@ def ask_issuers(run: Run, issuers: Issuers, dependants: Mapping[str, ca_dependan
             position=renewal["key_index"],
             days=renewal["days"],
             dependants=dependants,
+            lists_revoked=lists_revoked,
         )
         sent.append((_describe_failure(host, certificate), run.send(errand)))
     return sent
@@ -79,7 +82,7 @@ def renew_delivered(run: Run, issuers: Issuers, has_people: bool, has_exports: b
     if not plan["has_delivered"]:
         return []
 
-    own = ask_issuers(run, issuers, {})
+    own = ask_issuers(run, issuers, {}, lists_revoked=has_people)
     searches = [_ask_declared(run, InventoryCa(**ca), list(plan["due"])) for ca in plan["cas"]]
     run.wait()
 

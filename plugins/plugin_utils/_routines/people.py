@@ -121,7 +121,7 @@ class People(Routine[Inputs]):
             self._call_again({"revoked": self._revoke(self._requests["to_revoke"])})
 
     def _has_changed_ca(self) -> bool:
-        """Return whether an issuer that was asked for its CRL has another key or expiry than the plan has assumed."""
+        """Return whether an issuer that was asked for its CRL has a key, expiry or revocation that the plan lacks."""
         assumed_cas = self._result.values["assumed_cas"]
         if assumed_cas is None:
             return False
@@ -129,6 +129,9 @@ class People(Routine[Inputs]):
             issuer = entry.get("issuer") or self._options["issuer"]
             ca = present_cas.read_announced(issuer["authority"]) if "authority" in issuer else None
             if ca and assumed_cas.get(ca.ca_id) != ca.not_after:
+                return True
+            revoked = present_cas.read_revoked_keys(issuer["authority"]) if ca else {}
+            if not set(revoked.values()).isdisjoint(self._result.values["assumed_valid"]):
                 return True
         return False
 

@@ -45,6 +45,7 @@ from .._operations import archiving
 from .._people import (
     address_book,
     ca_certificates,
+    ca_revocations,
     deliveries,
     forgotten_keys,
     help_desk,
@@ -103,6 +104,8 @@ class PeopleValues(TypedDict):
     lines: list[str]
     #: By key identifier, the expiry of each CA that the plan has assumed. None if nothing can be delivered.
     assumed_cas: dict[str, str] | None
+    #: The IDs of the keys that count as not revoked, if only an errand can ask an issuer about them.
+    assumed_valid: list[str]
     #: Names every person who has a problem. The module has not failed.
     problem: FailureValues | None
 
@@ -225,6 +228,7 @@ def _prepare(task: _Task, notes: observation.PeopleNotes) -> PeopleRun:
         variants={name: entry.variants for name, entry in settings.entries.items()},
         login_entries=frozenset(name for name, entry in settings.entries.items() if entry.is_for_login),
     )
+    people = ca_revocations.record(host, settings, people, warnings)
     observed = observation.observe(host, now, inspected, people, wanted)
     if params["previous"] is None:  # the first task stores the orders
         observed = observation.add_earlier_keys(host, observed, wanted, warnings)
@@ -359,6 +363,7 @@ def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:
         failed_ids=summary.list_failed_ids(people_run),
         lines=summary.format_lines(people_run),
         assumed_cas=unfit_keys.describe_cas(people_run.observed) if people_run.wanted.can_deliver else None,
+        assumed_valid=ca_revocations.list_assumed_valid(people_run),
         problem=failure.dump() if failure else None,
     )
     result: TaskResult = {"changed": people_run.changed, "warnings": list(dict.fromkeys(people_run.warnings)), **values}

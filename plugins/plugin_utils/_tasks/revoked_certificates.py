@@ -17,11 +17,13 @@ from ...module_utils._errors import FileMissing, FormatError, HostError, KeyopsE
 from ...module_utils._formats import canonical
 from ...module_utils._protocol import revoked_certificates as protocol
 from ...module_utils._protocol.common import TaskResult
+from ...module_utils._protocol.issuer_types import RevocationRow
+from ...module_utils._protocol.revocation_notes import Notes
 from ...module_utils._tasks.revoked_certificates import build_row, read_certificates
 from .._ansible import controller_paths, validation
 from .._ansible.ca_inventory import CaInventory, InventoryCa
 from .._ansible.controller_task import ControllerTask
-from .._ansible.host_reply import HostFailed, add_warnings
+from .._ansible.host_reply import HostFailed, HostReply, add_warnings
 from .._ansible.play_access import PlayAccess
 from .._certificates import absent_cas, ca_lineages, present_cas, revocation_notes
 from .._ledger import ca_notes, certificate_standing, known_cas, standing
@@ -30,15 +32,22 @@ from .._ledger.entries.ca_copies import CaCopy
 from .._trust import ca_reports, delivered_crls
 
 
-def run(task: ControllerTask[protocol.Options]) -> TaskResult:
-    """Revoke certificates on the CA's host. Raise HostFailed, with ``results``, if any revocation failed."""
+def run(task: ControllerTask[protocol.Options], lists_revoked: bool = False) -> TaskResult:
+    """Revoke certificates on the CA's host. Raise HostFailed, with ``results``, if any revocation failed.
+
+    With ``lists_revoked``, the rest of the run learns all that the CA has revoked.
+    """
+
+    def call(notes: Notes | None) -> HostReply[str, RevocationRow]:
+        if notes and lists_revoked:
+            notes = {**notes, "lists_revoked": True}
+        return task.call(protocol.REVOKE, notes)
+
     certificates = read_certificates(task.params["certificates"])
     warnings: list[str] = []
     digest = revocation_notes.compute_digest(task.vault)
     try:
-        reply = revocation_notes.call_ca(
-            lambda notes: task.call(protocol.REVOKE, notes), task.vault, task.check_mode, warnings, digest
-        )
+        reply = revocation_notes.call_ca(call, task.vault, task.check_mode, warnings, digest)
     except HostFailed as error:
         if not certificates and _awaits_renewal(task, error.result):
             name = f"{task.params['certificate']} on {task.host}"
@@ -53,6 +62,7 @@ def run(task: ControllerTask[protocol.Options]) -> TaskResult:
 
     result = dict(reply.raw)
     result.pop("renewed_crls", None)
+    present_cas.announce_revoked_keys(task.host, task.params["certificate"], result.pop("revoked_keys", None))
     reported_copy = result.pop("ca_copy", None)
     with contextlib.suppress(FormatError):  # not every reply has a copy, and keep_copy warns of a malformed one
         present_cas.announce(task.host, absent_cas.parse_copy(task.host, task.params, reported_copy))

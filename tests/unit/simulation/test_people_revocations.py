@@ -274,6 +274,30 @@ def test_a_restore_names_the_people_whose_keys_the_vault_lacks(staff_site, has_k
         assert "the vault lacks keys" not in staff_site.run().screen
 
 
+@pytest.mark.full(except_first=1)
+@pytest.mark.parametrize("is_ca_on_host", [False, True])
+def test_a_restore_does_not_publish_what_the_ca_has_revoked(staff_site, is_ca_on_host):
+    simulation = staff_site.simulation
+    if is_ca_on_host:
+        simulation.world.add_mesh()
+        assert run(staff_site, "provision").succeeded
+        staff_site.staff.has_private_ca = True
+    staff_site.supply()
+    leaver = staff_site.supply()
+    backups.back_up(simulation, None)
+    leaver.left = PAST
+    assert staff_site.run().succeeded
+    published = staff_site.list_names("certificates")
+    leaver.is_listed = False
+    backups.restore_vault(simulation, simulation.notes["backups"][0])
+    assert run(staff_site, "merge", keyops_accept_rollback="disk failure").succeeded
+
+    assert staff_site.run().succeeded
+
+    assert staff_site.list_names("certificates") == published
+    assert not staff_site.run().changed
+
+
 def test_a_restore_does_not_publish_a_lost_devices_certificates_again(staff_site):
     simulation = staff_site.simulation
     person = staff_site.supply()

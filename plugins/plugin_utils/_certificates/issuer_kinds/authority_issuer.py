@@ -20,7 +20,7 @@ from ....module_utils import _options
 from ....module_utils._ca import ca_settings, crl_dates
 from ....module_utils._ca.ca_records import Records
 from ....module_utils._errors import FileMissing, KeyopsError
-from ....module_utils._formats import canonical
+from ....module_utils._formats import canonical, times
 from ....module_utils._fs import safe_files
 from ....module_utils._host_task import FlowResult, HostTask
 from ....module_utils._module import run_flow
@@ -180,6 +180,10 @@ class AuthorityIssuer(Issuer):
     def find_present_ca(self, playbook_dir: str, vault: Vault) -> PresentCa | None:
         dates = self.read_dates(playbook_dir)
         return PresentCa(dates["id"], dates["not_after"]) if dates else present_cas.read(vault, self.settings)
+
+    def read_revoked_keys(self, playbook_dir: str) -> dict[str, str]:
+        records = self.inspect(playbook_dir, times.now()).records
+        return records.read_revoked_keys() if records else present_cas.read_revoked_keys(self.settings)
 
     def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
         if not self._is_at_hand:

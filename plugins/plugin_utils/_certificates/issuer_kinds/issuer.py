@@ -300,6 +300,10 @@ class Issuer(ABC):
         """Return the CA that would sign now, if the controller has its certificate or a run has recorded it."""
         return None
 
+    def read_revoked_keys(self, playbook_dir: str) -> dict[str, str]:
+        """Return the key ID of each revoked certificate by serial number, as far as the CA's records are known."""
+        return {}
+
     def fetch_ca_certificates(self, context: IssuerContext) -> list[str]:
         """Return PEM texts with the CA's certificate and those above it, as far as the CA itself supplies them."""
         return []
