@@ -146,6 +146,10 @@ progress:
   description: What the run has done so far.
   returned: success
   type: dict
+needed_requests:
+  description: By history, the key IDs of each recovery request that it needs. The role withdraws the other letters.
+  returned: success
+  type: dict
 assumed_cas:
   description: By key identifier, the expiry of each CA with which the run has planned. Null after an obstacle.
   returned: success

@@ -159,6 +159,12 @@ class RequestOptions(KeysOptions):
     letters: bool
 
 
+class LetterOptions(TypedDict):
+    """What key_recovery requires even if it recovers nothing."""
+
+    request_id: str
+
+
 class RecoveryOptions(TypedDict):
     request_id: str
     into: Mapping[str, str]
@@ -177,6 +183,7 @@ GENERATE_REQUESTER: Call[KeysOptions, GeneratedValues] = Call("private_key", _ST
 CERTIFY_REQUESTER: Call[RequesterOptions, RequesterValues] = Call("requester_certificate")
 REQUEST: Call[RequestOptions, RequestResult] = Call("recovery_request", _STATE)
 RECOVER: Call[RecoveryOptions, RecoveryResult] = Call("key_recovery", _STATE)
+WITHDRAW_LETTERS: Call[LetterOptions, object] = Call("key_recovery", _STATE)
 JOIN_LETTERS: Call[RecoveryOptions, JointLetters] = Call("key_recovery", _STATE)
 
 

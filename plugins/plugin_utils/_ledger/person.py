@@ -103,7 +103,7 @@ class Delivery:
     Attributes:
         number: It counts the person's deliveries from 1.
         token: The name of its working directory on the station.
-        updated: When it reached its stage.
+        updated: When it reached its stage, or was withdrawn as an unfinished history.
         name: The person's name in its certificates; likewise ``addresses``, ``written_addresses`` and ``upn``.
         entries: The names of the entries of ``keyops_people_keys`` for which it has keys.
         fingerprints: For each of those entries, a digest of what its key and certificate must be like.
@@ -290,6 +290,17 @@ class Person:
     def find_last_replacement(self) -> Order | None:
         """Return the last order that has replaced the person's keys."""
         return next((order for order in reversed(self.orders) if order.kind is not Cause.ADD_DEVICE), None)
+
+    def list_orders_of(self, history: Delivery) -> list[Order]:
+        """Return the orders that the latest history serves: its own, and those of the histories it has replaced."""
+        first = history
+        for earlier in reversed(self.deliveries):
+            is_unserved = earlier.is_history and earlier.is_withdrawn and earlier.stage is not Stage.TAKEN
+            if is_unserved and earlier.number < first.number and earlier.updated == first.created:
+                first = earlier
+        orders = [order for order in self.orders if order.kind in FOR_DEVICES]
+        inherited = [order for order in orders[:-1] if order.created >= first.created]
+        return orders[-1:] if first is history else inherited + orders[-1:]
 
     def find_current(self) -> dict[str, tuple[Delivery, DeliveredKey]]:
         """Return, by entry, the latest key that the person has or is about to take. It may be expired or revoked."""

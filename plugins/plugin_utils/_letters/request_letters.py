@@ -18,7 +18,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from ...module_utils._errors import FileError, VaultError
+from ...module_utils._errors import FileError, FormatError, ObjectNotFound, RecoveryError, VaultError
 from ...module_utils._formats.names import escape_controls
 from ...module_utils._formats.record import Record, RecordedAgent
 from ...module_utils._fs import safe_files
@@ -27,7 +27,7 @@ from ...module_utils._statements import approval_statement
 from ...module_utils._statements.letter_statement import DECLINED, Letter, Step
 from ...module_utils._statements.quorum import Poll, count_votes
 from .._approvals import mailbox, stored_requests
-from .._ledger import agent_standing, alarms, current_revisions, records
+from .._ledger import agent_standing, alarms, current_revisions, history_requests, records
 from .._log import policy_notes
 from .._log.task_log import TaskLog
 from .._status import activity
@@ -199,6 +199,24 @@ def write_joint(
     location = f" in {directory}/outbox" if directory else ""
     lines.append(f"A keyops-agent before 1.5.0 needs the single letters{location}, with each request ID as its code.")
     return Dispatch(changed, lines), {request_id for joint in joints for request_id in joint.request_ids}
+
+
+def withdraw_unneeded(vault: Vault, needed: history_requests.Needed, letters_dir: str | None, check_mode: bool) -> bool:
+    """Withdraw the letters of the requests that people's histories no longer need; return whether there were any."""
+    steps = [sent.letter.step for sent in mailbox.read_last_round(vault)]
+    withdrawn = set()
+    for request_id in {step.subject_id for step in steps if step.name == "approve"}:
+        try:
+            request = stored_requests.read_verified(vault, request_id)
+        except (FormatError, RecoveryError, ObjectNotFound):
+            continue  # it belongs to no history, and the playbook agents withdraws its letters
+        if history_requests.is_withdrawn(request, needed):
+            withdrawn.add(request_id)
+
+    if withdrawn and not check_mode:
+        target = outbox.Outbox(vault, _choose_directory(vault, letters_dir), check_mode)
+        target.withdraw(lambda letter: not withdrawn.isdisjoint([letter.step.subject_id, *letter.step.request_ids]))
+    return bool(withdrawn)
 
 
 def _choose_directory(vault: Vault, letters_dir: str | None) -> str | None:

@@ -14,6 +14,7 @@ from ...module_utils._formats import canonical, times
 from .._certificates import due_reasons
 from .._certificates.due_reasons import Check, Reason
 from .._certificates.key_facts import Criteria
+from .._ledger import history_requests
 from .._ledger.archive_defects import ArchiveDefect
 from .._ledger.person import CESSATION, Cause, DeliveredKey, Delivery, Person, Revocation, Stage
 from . import file_names, mail_domains
@@ -287,6 +288,24 @@ def start(person: Person, cause: Cause, observed: Observed) -> Person:
     return person.with_delivery(_build(person, cause, observed))
 
 
+def take_over_history(person: Person, observed: Observed) -> Person:
+    """Start here the history that a station without the person's row has only noted."""
+    for delivery in person.deliveries:
+        is_unrequested = delivery.is_history and delivery.is_in_progress and not delivery.keys
+        if is_unrequested and delivery.station in observed.other_stations:
+            return start(withdraw(person, [delivery]), Cause.HISTORY, observed)
+    return person
+
+
+def date_withdrawn_histories(before: Person, person: Person, observed: Observed) -> Person:
+    """Note when unfinished histories were withdrawn. That links each to its successor, and dates its last request."""
+    unfinished = {delivery.number for delivery in before.deliveries if delivery.is_in_progress}
+    for delivery in person.deliveries:
+        if delivery.is_history and delivery.is_withdrawn and delivery.number in unfinished:
+            person = person.with_delivery(replace(delivery, updated=observed.timestamp))
+    return person
+
+
 def _find_causes(person: Person, wanted: Wanted, observed: Observed, time: datetime.datetime) -> dict[str, Cause]:
     """Return, by entry, why the person needs a new key at this time."""
     current = person.find_current()
@@ -369,6 +388,10 @@ def drop_finished(person: Person, observed: Observed) -> Person:
     """Return the person with only the key IDs of the deliveries that no longer matter, so that notes stay small."""
     latest = [*person.find_current().values(), *person.find_taken().values()]
     needed = {delivery.number for delivery, _key in latest}
+    histories = [delivery for delivery in person.deliveries if delivery.is_history]
+    if any(history.is_in_progress for history in histories):  # it serves the orders of those that it has replaced
+        needed.update(history.number for history in histories if history.is_withdrawn)
+    needed.update(history.number for history in histories if history_requests.may_be_requested(history, observed.now))
     kept = []
     former_key_ids = list(person.former_key_ids)
     expired_key_ids = list(person.expired_key_ids)

@@ -4,7 +4,7 @@
 
 """Collect all of a person's decryption keys for one file. The role requests and recovers them, owner by owner.
 
-- The keys are chosen once, after the order's new keys are archived. So a repeated run continues the same requests.
+- Each run with the order adds the keys archived since. An owner's request continues while its keys stay the same.
 - Each request names the owner of its keys and the person who is to get them, and the agents see both.
 - A key is packed only after its recovery is in the log.
 """
@@ -22,12 +22,20 @@ from ...module_utils._formats.names import join_first
 from ...module_utils._formats.record import Record
 from ...module_utils._protocol import _people_keys as protocol
 from .._archive import certificate_addresses
-from .._ledger import delivered_certificates, destroyed_archives, freeze_standing, key_movements, records, standing
+from .._ledger import (
+    delivered_certificates,
+    destroyed_archives,
+    freeze_standing,
+    history_requests,
+    key_movements,
+    records,
+    standing,
+)
 from .._ledger.owner_spellings import normalize
 from .._ledger.people import Concerned
 from .._ledger.person import FOR_DEVICES, Cause, DeliveredKey, Delivery, Person, Stage
 from .._owners import certified_names
-from . import orders, row_changes
+from . import row_changes
 from .archived_keys import ArchivedKeys
 from .packing import Parcel
 from .people_run import PeopleRun
@@ -76,8 +84,10 @@ class Histories:
         keys = self._drop_unavailable(person, self._complete_keys(person, delivery))
         if not keys:
             run.warnings.append(f"{person.id} has no decryption key that can be recovered, so there is no second file")
-            run.save([person.with_delivery(replace(delivery, is_withdrawn=True))])
+            run.save([person.with_delivery(replace(delivery, is_withdrawn=True, updated=run.observed.timestamp))])
             return
+        if delivery.keys and not set(keys).issubset(delivery.keys):
+            run.warnings.append(f"{person.id} has further keys by now, so the agents must approve a new request")
         delivery = replace(delivery, keys=tuple(keys))
         run.save([person.with_delivery(delivery)])
 
@@ -94,15 +104,12 @@ class Histories:
         return ArchivedKeys(self.run.host.vault, Concerned(waiting, everyone), everyone)
 
     def _complete_keys(self, person: Person, delivery: Delivery) -> list[DeliveredKey]:
-        """Return a history's keys. Those of an owner are chosen once, but a repeated order can add a former owner."""
-        if not delivery.keys:
-            return self._choose_keys(person)
-        added = set(map(normalize, person.former_owners)) - {normalize(key.key_owner) for key in delivery.keys}
-        if not added or self.run.wanted.orders.get(person.normalized_id) not in FOR_DEVICES:
+        """Return a history's keys, to which a run with the order adds all that the person has today."""
+        if self.run.wanted.orders.get(person.normalized_id) not in FOR_DEVICES:
             return list(delivery.keys)
         chosen_ids = {key.key_id for key in delivery.keys}
-        further = [key for key in self._choose_keys(person) if normalize(key.key_owner) in added]
-        return [*delivery.keys, *(key for key in further if key.key_id not in chosen_ids)]
+        further = [key for key in self._choose_keys(person) if key.key_id not in chosen_ids]
+        return [*delivery.keys, *further]
 
     def _choose_keys(self, person: Person) -> list[DeliveredKey]:
         keys = []
@@ -157,10 +164,10 @@ class Histories:
         return movements.recovered - movements.removed
 
     def _build_request(self, person: Person, delivery: Delivery, owner: str) -> protocol.HistoryRequest:
-        order = [order for order in person.orders if order.kind in FOR_DEVICES][-1]
+        occasions = [f"{_OCCASIONS[order.kind]}: {order.reason}" for order in person.list_orders_of(delivery)]
         # The names in the delivery do not change, so neither does the request.
         recipient = f"{delivery.name} <{delivery.addresses[0]}>, id {person.id}"
-        reason = f"All decryption keys for {recipient}, {_OCCASIONS[order.kind]}: {order.reason}"
+        reason = f"All decryption keys for {recipient}, {'; '.join(reversed(occasions))}"
         keys = [key for key in delivery.keys if key.key_owner == owner]
         caution = self._find_caution(person, delivery, keys)
         if caution:
@@ -170,7 +177,7 @@ class Histories:
             person=person.id,
             key_owner=owner,
             reason=reason[:_MAX_REASON_LENGTH].strip(),
-            expires_in=f"{orders.REQUEST_LIFETIME.days}d",
+            expires_in=f"{history_requests.REQUEST_LIFETIME.days}d",
             folder=self.run.locate_work(delivery),
             wanted=[{"key_id": key.key_id, "key": self._locate(delivery, key)} for key in keys],
         )
@@ -229,6 +236,18 @@ def _list_predecessors(person: Person, delivery: Delivery, revisions: Sequence[R
         if row_changes.may_be_other_person(delivery, names.common_name, names.addresses):
             addresses |= names.addresses
     return sorted(addresses.intersection(person.former_addresses))
+
+
+def find_needed_requests(run: PeopleRun) -> history_requests.Needed:
+    """Return the needed requests of the histories that may have obsolete letters: withdrawn and ordered ones."""
+    needed = history_requests.find_needed(run.people.values())
+    selected = {}
+    for person_id, person in run.people.items():
+        for delivery in person.deliveries:
+            may_have_changed = delivery.is_withdrawn or person_id in run.wanted.orders
+            if may_have_changed and history_requests.may_be_requested(delivery, run.observed.now):
+                selected[delivery.token] = needed[delivery.token]
+    return selected
 
 
 def read_results(run: PeopleRun, results: Sequence[protocol.HistoryResult]) -> None:

@@ -13,6 +13,7 @@ from dataclasses import replace
 from ...module_utils._errors import OptionError
 from ...module_utils._formats import times
 from ...module_utils._remedies import offer
+from .._ledger.history_requests import REQUEST_LIFETIME
 from .._ledger.owner_spellings import normalize
 from .._ledger.people import People
 from .._ledger.person import CESSATION, FOR_DEVICES, KEY_COMPROMISE, Cause, Order, Person, Revocation
@@ -20,9 +21,6 @@ from .._vault.suggestion import suggest
 from . import delivery_plans, row_changes
 from .plan_inputs import Observed
 from .staff_list import StaffList
-
-#: How long the agents have to approve a history.
-REQUEST_LIFETIME = datetime.timedelta(days=7)
 
 
 def get_variable(kind: Cause) -> str:
@@ -108,6 +106,8 @@ def explain_repetition(person: Person, kind: Cause, reason: str, now: datetime.d
     is_delivering = any(delivery.is_in_progress for delivery in person.deliveries)
     lacks_keys = not person.left and not person.find_current()
     is_open = order is person.orders[-1] and (is_delivering or lacks_keys or bool(person.revocations))
+    histories = [delivery for delivery in person.deliveries if delivery.is_history and delivery.is_in_progress]
+    is_open |= any(order in person.list_orders_of(history) for history in histories)
     if is_open and now - times.parse(order.created) < REQUEST_LIFETIME:
         return ""
     state = "is only continued" if is_open else "has already finished"

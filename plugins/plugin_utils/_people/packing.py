@@ -22,7 +22,7 @@ from ...module_utils._keys.identity import key_id_of_certificate
 from ...module_utils._protocol import _people_keys as protocol
 from .._ansible.host_reply import explain_malformed_reply
 from .._ledger import host_claims
-from .._ledger.person import FOR_DEVICES, Cause, Delivery, Person, Stage
+from .._ledger.person import Cause, Delivery, Person, Stage
 from .._removal import people_evidence
 from . import ca_certificates, file_names, key_files, profiles, summary
 from .people_run import PeopleRun
@@ -128,10 +128,10 @@ def _build_package(run: PeopleRun, parcel: Parcel, cas: list[str]) -> protocol.P
 def describe_page(person: Person, delivery: Delivery, own_steps: str) -> protocol.PageText:
     """Return what a delivery's page states."""
     if delivery.is_history:
-        kinds = [order.kind for order in person.orders if order.kind in FOR_DEVICES]
-        is_for_added_device = kinds[-1:] == [Cause.ADD_DEVICE]
+        kinds = {order.kind for order in person.list_orders_of(delivery)}
+        is_for_added_device = kinds == {Cause.ADD_DEVICE}
         # Any other device has got its current keys in the order's first file.
-        current = [key for _delivery, key in person.find_current().values()] if is_for_added_device else []
+        current = [key for _delivery, key in person.find_current().values()] if Cause.ADD_DEVICE in kinds else []
     else:
         is_for_added_device = delivery.cause is Cause.ADD_DEVICE
         current = list(delivery.keys)

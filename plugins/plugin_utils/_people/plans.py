@@ -196,6 +196,8 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
         elif is_served or kind is Cause.LOST_DEVICE:
             warnings += _warn_of_unreadable_mail(before, kind)
             person = orders.apply(person, kind, wanted.reason, observed, is_served=not has_left)
+        elif not (is_listed or has_left) and person.station in observed.other_stations:
+            warnings.append(f"{person.id} is not in this station's list, so the order is left to {person.station}")
         else:
             cause = "has left" if has_left else "has no valid row"
             problem = f"this person {cause}, and so gets no keys; {offer('correct the list', 'correct')}"
@@ -211,9 +213,12 @@ def _plan_person(before: Person, row: Row | None, is_listed: bool, wanted: Wante
     person = delivery_plans.discard_unused_keys(person, observed)
 
     if is_served and wanted.can_deliver:  # 5
+        if kind:
+            person = delivery_plans.take_over_history(person, observed)
         person = delivery_plans.adopt(person, observed)
         person = delivery_plans.start_if_needed(person, wanted, observed)
     if person != before:
+        person = delivery_plans.date_withdrawn_histories(before, person, observed)
         person = delivery_plans.drop_finished(person, observed)
     return PersonPlan(before, person, row, is_served, problem, tuple(warnings))
 

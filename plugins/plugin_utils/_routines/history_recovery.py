@@ -11,12 +11,13 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ...module_utils._errors import QuorumNotReached
+from ...module_utils._errors import OptionError, QuorumNotReached, VaultForbidden
 from ...module_utils._protocol._people_keys import HistoryRequest, HistoryResult
 from .._ansible.module_calls import CallResult
 from .._ansible.variable_scope import VariableScope
 from .._errands import calls
-from .._tasks.key_recovery import write_joint_letters
+from .._ledger.history_requests import Needed
+from .._tasks.key_recovery import withdraw_history_letters, write_joint_letters
 from .run import Run, Stopped, require_success
 
 if TYPE_CHECKING:
@@ -57,6 +58,21 @@ def request_or_recover(run: Run, histories: Sequence[HistoryRequest]) -> list[Hi
     if len({result["person"] for result in waiting}) > 1:
         _join_letters(run, waiting, _describe_recovery(waiting[0]["request_id"], histories[0]), letters_dir)
     return results
+
+
+def withdraw_letters(run: Run, needed: Needed) -> None:
+    """Withdraw the letters that these histories no longer need. A run without the duty restorer leaves them."""
+    try:
+        letters_dir = _evaluate(run, {"letters_dir": "keyops_letters_dir"})
+    except OptionError as error:  # a nightly job needs that variable for nothing else
+        run.warn(f"letters of a withdrawn order may be open: {error}")
+        return
+    # The module only supplies its vault and its directory for letters.
+    options = calls.LetterOptions(request_id="")
+    withdraw = partial(withdraw_history_letters, needed)
+    failure = run.call(calls.WITHDRAW_LETTERS, options, "restorer", letters_dir, entry=withdraw).failure
+    if failure and failure.error_class not in (OptionError.__name__, VaultForbidden.__name__):
+        run.warn(f"letters of a withdrawn order may be open: {failure.message}. The playbook agents withdraws them")
 
 
 def _describe_recovery(request_id: str, history: HistoryRequest) -> calls.RecoveryOptions:

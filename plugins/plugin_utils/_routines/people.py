@@ -80,6 +80,8 @@ class People(Routine[Inputs]):
         if self.run.remember(self._has_changed_ca):
             self._call_again({})
             self._ask_cas()
+        if self._result.values["needed_requests"]:
+            history_recovery.withdraw_letters(self.run, self._result.values["needed_requests"])
         if self._requests["to_recover"]:
             histories = history_recovery.request_or_recover(self.run, self._requests["to_recover"])
             self._request_ids = [history["request_id"] for history in histories if history["request_id"]]

@@ -18,6 +18,7 @@ from typing import NamedTuple
 from ...module_utils._errors import BannedRefused, FormatError, HostRefused, ObjectNotFound, RecoveryError
 from ...module_utils._formats import paths, times
 from ...module_utils._formats.record import Record
+from ...module_utils._protocol._people_keys import WORK_DIRECTORY
 from ...module_utils._protocol.archive_status import DecisionRow, DrillRow, RequestRow, VoteSummary
 from ...module_utils._statements import approval_statement, decision_statement, request_statement
 from ...module_utils._statements.decision_statement import RETIRE_REVISION, SHARE_PURPOSES, Decision
@@ -25,7 +26,16 @@ from ...module_utils._statements.event_statement import Event
 from ...module_utils._statements.quorum import Poll, count_votes
 from ...module_utils._statements.request_statement import RecoveryRequest
 from .._approvals import stored_requests, vault_contents
-from .._ledger import alarms, current_revisions, decisions, exported_certificates, kinds, lost_bans
+from .._ledger import (
+    alarms,
+    current_revisions,
+    decisions,
+    exported_certificates,
+    history_requests,
+    kinds,
+    lost_bans,
+    people,
+)
 from .._log import event_index, policy_notes
 from .._membership.roster import Roster
 from .._recoverability.assessment import Recoverability
@@ -101,17 +111,20 @@ def _is_needed(event: Event) -> bool:
     )
 
 
-def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Activity:
+def read_activity(
+    vault: Vault, survey: Survey, events: Sequence[Event], known: people.People | None = None
+) -> Activity:
     """Return the unfinished work in a vault, and the last recovery drill, for the status report.
 
     Unfinished are open recovery requests, open decisions that the agents vote on, and copies of the archive whose
-    receipt an escrow agency has not confirmed.
+    receipt an escrow agency has not confirmed. ``known`` has the people, if the caller has read them.
     """
     now = times.format_time(times.now())
     completed = _find_completion_times(events)
     request_rows: list[RequestRow] = []
     decision_rows: list[DecisionRow] = []
     drills = []
+    for_people = {}
     invalid = []
     statement_paths = walk_statement_paths(vault, paths.REQUESTS, paths.DECISIONS)
     for path, content in paging.read_each(vault, statement_paths, _PAGE_SIZE):
@@ -124,12 +137,20 @@ def read_activity(vault: Vault, survey: Survey, events: Sequence[Event]) -> Acti
                     drills.append(_describe_drill(request, max(completion_times.values())))
                 if request.expires > now and not _is_request_blocked(vault, content):
                     request_rows += _describe_request(vault, survey, name, request, completion_times)
+                    if any(WORK_DIRECTORY in destination for destination in request.places):
+                        for_people[name] = request
             elif content.startswith(_SIGNED_PREFIX):  # the other objects are pages that list a decision's keys
                 decision = decision_statement.verify(content, name)
                 if decision.expires > now and decision.purpose != RETIRE_REVISION:  # see revision_retirement.py
                     decision_rows += _describe_decision(vault, survey, name, decision, completion_times)
         except (FormatError, RecoveryError, ObjectNotFound):
             invalid.append(path)
+
+    if any(row["id"] in for_people for row in request_rows):
+        known = known or people.read(vault)
+        needed = history_requests.find_needed(known.by_id.values(), known.departed)
+        withdrawn = {name for name, request in for_people.items() if history_requests.is_withdrawn(request, needed)}
+        request_rows = [row for row in request_rows if row["id"] not in withdrawn]
 
     return Activity(
         requests=sorted(request_rows, key=lambda row: row["expires"]),

@@ -79,7 +79,6 @@ def read_status(
         delivered: Likewise, the people and the delivered certificates.
         items: What the inventory declares. Without it, every key counts as declared.
     """
-    activity = read_activity(vault, survey, events)
     roster = survey.roster
     archived = [item for item in survey.keys.values() if not item.key.is_destroyed]
     keys_per_agent: Counter[str] = Counter()
@@ -98,6 +97,7 @@ def read_status(
         open_steps = incident_steps.find(vault, survey, hosts)
     if delivered is None:
         delivered = deliveries.read(vault, survey.archives, events)
+    activity = read_activity(vault, survey, events, delivered.people)
     items = items or InventoryItems()
     if certificates is None:
         certificates = certificate_states.read_report(vault, hosts, events, delivered.in_use, items)

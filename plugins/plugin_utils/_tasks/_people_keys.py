@@ -37,7 +37,7 @@ from ...module_utils._statements.codec import check_reason
 from .._ansible.controller_task import ControllerTask
 from .._ansible.failures import FailureValues
 from .._certificates import due_dates
-from .._ledger import certificates_in_use, standing
+from .._ledger import certificates_in_use, history_requests, standing
 from .._ledger.owner_spellings import normalize
 from .._ledger.person import Cause
 from .._log import event_log, known_heads
@@ -97,6 +97,8 @@ class PeopleValues(TypedDict):
     """The module's return values."""
 
     requests: Requests
+    #: The role withdraws the letters of all other requests for these histories.
+    needed_requests: history_requests.Needed
     progress: protocol.Progress
     totals: protocol.Totals
     awaited: protocol.Awaited
@@ -357,6 +359,7 @@ def _report(people_run: PeopleRun, requests: Requests) -> TaskResult:
     failure = summary.build_failure(people_run)
     values = PeopleValues(
         requests=requests,
+        needed_requests=histories.find_needed_requests(people_run),
         progress=people_run.progress,
         totals=summary.count(people_run),
         awaited=summary.count_awaited(people_run),

@@ -48,6 +48,7 @@ from .._certificates import observed_certificates
 from .._declaration import unlisted_keys
 from .._ledger import records, released_disk_keys, standing
 from .._ledger.entries import observed_keys
+from .._ledger.history_requests import Needed
 from .._letters import request_letters
 from .._letters.request_letters import RequestLetters
 from .._log import event_log, known_heads, policy_notes
@@ -501,6 +502,12 @@ def _require_all_recovered(
     message = f"{len(refusals)} of {len(rows)} keys were not recovered (any others were): {reasons}"
     with task.log.refusals_recorded("recover", key_ids):
         raise HostFailed({**result, "failed": True, "msg": message, "error_class": refusals[0]["class"]})
+
+
+def withdraw_history_letters(needed: Needed, task: ControllerTask[protocol.Options]) -> TaskResult:
+    """Withdraw the letters of the requests that these histories of people no longer need."""
+    changed = request_letters.withdraw_unneeded(task.vault, needed, task.params["letters_dir"], task.check_mode)
+    return {"changed": changed}
 
 
 def write_joint_letters(request_ids: Sequence[str], task: ControllerTask[protocol.Options]) -> TaskResult:

@@ -41,6 +41,11 @@ class Firm:
             self.rows.append({"id": f"e{number:05}", "name": f"Person {number}", "email": f"p{number}@example.com"})
         self._save()
 
+    def dismiss(self, row: dict[str, str]) -> None:
+        """Give a row a last day that has passed."""
+        row["left"] = str(datetime.date.today() - datetime.timedelta(days=2))
+        self._save()
+
     def take_files(self) -> None:
         """Take all files and pages from the station."""
         for path in [*self.delivered.glob("files/*"), *self.delivered.glob("pages/*")]:
@@ -58,8 +63,7 @@ class Firm:
         self.hire(1)
         yield "one joiner", {}
         present = [row for row in self.rows if "left" not in row]
-        present[0]["left"] = str(datetime.date.today() - datetime.timedelta(days=2))
-        self._save()
+        self.dismiss(present[0])
         yield "one leaver", {}
         yield "one lost device", {"keyops_people_lost_device": present[-2]["id"], "keyops_reason": "left on a train"}
 

@@ -198,7 +198,7 @@ PEOPLE = Start(
     commands=("add_station",),
     favoured_steps=(
         *("renew_people", "marry", "leave_staff", "resend", "new_device", "lost_device"),
-        *("take_files", "take_files"),
+        *("overlap_order", "take_files", "take_files"),
     ),
     subject="staff",
     omitted_fleet_choices=("post_quantum",),

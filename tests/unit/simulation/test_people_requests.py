@@ -15,6 +15,7 @@ from simulation.player.runs import Run
 from vaults import openbao_duties
 from vaults.openbao_cluster import Cluster
 
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._approvals import mailbox
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault import read_cache
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._vault.servers.server import Server
 
@@ -88,3 +89,31 @@ def test_renewals_add_no_request_for_each_person(tmp_path):
 
     for name in ("nothing to do", "one joiner"):  # the other runs also read the person's own former keys
         assert after[name] - before[name] < GROUP, (before, after)
+
+
+@pytest.mark.full
+def test_nightly_job_leaves_a_leavers_letters_to_the_restorer(tmp_path):
+    with start_firm(tmp_path / "firm", GROUP) as station:
+        shared = station.fleet.shared
+        operator = shared["keyops_vault"]
+        single_login = {name: value for name, value in operator.items() if name != "logins"}
+        only_archiver = {**operator, "logins": {"archiver": operator["logins"]["archiver"]}}
+
+        def run(playbook, vault):
+            """Return the screen, and the number of letters that the run has withdrawn."""
+            shared["keyops_vault"] = vault
+            with mock.patch.object(mailbox, "amend", wraps=mailbox.amend) as amend:
+                outcome = station.fleet.measure(Run(playbook)).outcome
+            assert outcome.succeeded, outcome.message
+            assert "may be open" not in outcome.screen
+            return outcome.screen, sum(len(call.args[2]) for call in amend.call_args_list)
+
+        station.firm.take_files()
+        station.count(keyops_people_add_device="e00000", keyops_reason="a phone")
+        assert "review request" in run("status", operator)[0]
+        station.firm.dismiss(station.firm.rows[0])
+
+        assert [run("people", vault)[1] for vault in (only_archiver, single_login)] == [0, 0]
+        assert "review request" not in run("status", operator)[0]
+        assert run("people", operator)[1] > 0
+        assert run("people", operator)[1] == 0

@@ -80,6 +80,7 @@ ALL = (
     staff.check_ended_keys_are_revoked,
     staff.check_revocations_have_a_cause,
     staff.check_address_book,
+    staff.check_letters_are_needed,
     staff.check_ended_files_are_withdrawn,
     disks.check_volumes_stay_openable,
     disks.check_success_means_protected,

@@ -141,7 +141,7 @@ def check_delivered_keys_are_recoverable(step: Transition) -> Iterator[str]:
 
 
 def check_histories_are_complete(step: Transition) -> Iterator[str]:
-    """Require that a history has each archived key that the person had before the order, with its certificates."""
+    """Require that a history has each archived key that the person had at the order's run, with its certificates."""
     promise = "people: incomplete history"
     for parcel in list_new_parcels(step):
         if not parcel.is_history:
@@ -156,6 +156,10 @@ def check_histories_are_complete(step: Transition) -> Iterator[str]:
         order.has_history = True
 
         wanted = set(order.earlier)
+        is_repetition = step.run.variables.get("keyops_reason") in [order.reason for order in orders]
+        if is_repetition and parcel not in step.before.parcels.values():
+            for other in list_parcels(step.before, employee):
+                wanted.update(other.keys if other.is_taken else ())
         for key_id, records in step.after.vault.records.items():
             if records[-1]["key_owner"] in employee.former_owners:
                 wanted.add(key_id)
@@ -170,7 +174,7 @@ def check_histories_are_complete(step: Transition) -> Iterator[str]:
                 continue
             serials = {certificate.serial_number for certificate in parcel.list_certificates(key_id)}
             require(serials >= key.certificates.keys(), promise, f"{parcel.name} lacks a certificate of {key.name}")
-            yield f"people: a history has {'an earlier' if key_id in order.earlier else 'an imported'} key"
+            yield f"people: a history has {'an earlier' if key_id in order.earlier else 'a later or imported'} key"
 
 
 def _list_stored_orders(step: Transition, employee: Employee) -> list[Order]:

@@ -6,7 +6,9 @@
 
 from __future__ import annotations
 
+import base64
 import datetime
+import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,7 +16,7 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 
-from simulation import parcels, pki
+from simulation import letters, parcels, pki
 from simulation.checks import deliveries, departures
 from simulation.checks.transition import Transition, require
 from simulation.staff import ADD_DEVICE, LOST_DEVICE, RESEND, SIGNING, Employee, Order
@@ -230,3 +232,27 @@ def check_ended_files_are_withdrawn(step: Transition) -> Iterator[str]:
     for parcel in step.before.parcels.values():
         if parcel not in step.after.parcels.values():
             yield "people: a file is withdrawn"
+
+
+def check_letters_are_needed(step: Transition) -> Iterator[str]:
+    """Require that no letter asks for a withdrawn history."""
+    if not _is_complete(step) or step.fault:
+        return
+    by_token = {}
+    for note in parcels.read_notes(step.after.vault.objects).values():
+        by_token.update({delivery["token"]: delivery for delivery in note["deliveries"]})
+    for _agent, path in step.world.office.list_waiting_letters():
+        for request in _read_unexpired_requests(step, path):
+            destination = (request.get("places") or [""])[0]
+            history = by_token.get(Path(destination).parent.name)
+            if history and history["keys"]:
+                require(not history["is_withdrawn"], "people: not withdrawn", path.name)
+                yield "people: a letter is for an open order"
+
+
+def _read_unexpired_requests(step: Transition, letter: Path) -> Iterator[dict]:
+    for subject_id in letters.read_subjects(letter.read_bytes()):
+        envelope = step.after.vault.objects.get(f"requests/{subject_id}")
+        request = json.loads(base64.b64decode(json.loads(envelope)["payload"])) if envelope else None
+        if request and datetime.datetime.fromisoformat(request["expires"]) > step.world.clock.now():
+            yield request

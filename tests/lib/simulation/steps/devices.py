@@ -6,12 +6,14 @@
 
 from __future__ import annotations
 
+import datetime
+
 from simulation.checks import deliveries
 from simulation.choices import Choices
 from simulation.player.runs import Run
 from simulation.runner import Manner, Simulation
 from simulation.staff import ADD_DEVICE, LOST_DEVICE, NEW_DEVICE, RESEND, Employee, Order
-from simulation.steps import agents
+from simulation.steps import agents, backups
 from simulation.steps.registry import step
 from simulation.steps.staff import choose_employee, choose_manner, choose_night, get_staff, list_working, pass_night
 
@@ -95,6 +97,48 @@ def new_devices(simulation: Simulation, choices: Choices) -> None:
     for agent, letter in office.list_waiting_letters("joint"):
         office.answer(agent, letter)
     simulation.run(run)
+
+
+@step("staff", weight=4)
+def overlap_order(simulation: Simulation, choices: Choices) -> None:
+    """Order a device, and let something else happen before the order is repeated. The agents may answer ``early``."""
+    supplied = _list_supplied(simulation)
+    employee = choose_employee(choices, supplied)
+    kind = choices.one("kind", [NEW_DEVICE, LOST_DEVICE, ADD_DEVICE])
+    events = ["renewal", "new_name", "added_device", "restore"]
+    event = choices.one("event", [*events, "departure"] if len(supplied) > 1 else events)
+    is_approved_early = choices.flag("early", 0.4)
+    manner = choose_manner(simulation, choices)
+
+    if event == "restore":
+        backups.back_up(simulation, Choices())
+    run = place_order(simulation, employee, kind)
+    simulation.run(run)
+    get_staff(simulation).take(employee)
+    if is_approved_early:
+        agents.exchange_letters(simulation, rounds=1)
+    _interrupt_order(simulation, employee, event, manner)
+    if event != "departure":
+        simulation.run(run)
+        agents.exchange_letters(simulation, rounds=1)
+        simulation.run(run)
+
+
+def _interrupt_order(simulation: Simulation, employee: Employee, event: str, manner: Manner) -> None:
+    clock = simulation.world.clock
+    if event == "added_device":
+        simulation.run(place_order(simulation, employee, ADD_DEVICE), manner)
+        return
+    if event == "renewal":
+        clock.advance(days=65)
+    elif event == "new_name":  # it renews the keys before the request expires
+        employee.names.append(f"{employee.names[-1].split()[0]} {get_staff(simulation).invent_word('Family')}")
+    elif event == "departure":
+        employee.left = clock.now().date() - datetime.timedelta(days=1)
+    else:
+        backups.restore_vault(simulation, simulation.notes["backups"][-1])
+        backups.merge_newer_vault(simulation)
+    pass_night(simulation, manner)
 
 
 @step("staff", weight=4)

@@ -18,6 +18,7 @@ import pytest
 from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import OptionError, StateError
 from ansible_collections.keyops.lifecycle.plugins.module_utils._formats import canonical, paths, times
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._certificates.delivered_keys import DeliveredFacts
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import history_requests
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger import people as ledger_people
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.archive_defects import ArchiveDefect
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ledger.entries import notes, person_notes
@@ -442,6 +443,47 @@ def test_another_reason_continues_a_recent_unfinished_order(company, days, is_ne
     plan = company.plan({"007": Cause.LOST_DEVICE}, "ticket  1")
     assert bool(list_started(plan)) == is_new
     assert any("keyops_compromised_keys=" in warning for warning in plan.people["007"].warnings) != is_new
+
+
+def get_open_history(person):
+    (history,) = [delivery for delivery in person.deliveries if delivery.is_history and delivery.is_in_progress]
+    return history
+
+
+@pytest.mark.parametrize("kind", [Cause.LOST_DEVICE, Cause.NEW_DEVICE, Cause.ADD_DEVICE])
+def test_order_is_delivered_by_the_station_that_has_the_row(company, kind):
+    for station, other, rows in (("branch", "station", []), ("station", "branch", [ANNA, BEN])):
+        company.station = station
+        company.rows = rows
+        company.observed["other_stations"] = {other}
+        assert not company.run({"007": kind}).people["007"].problem
+    assert get_open_history(company.people.by_id["007"]).station == "station"
+    assert is_idle(company.plan({"007": kind}))
+
+
+def test_history_serves_the_orders_of_those_that_it_replaces(company):
+    for kind in (Cause.LOST_DEVICE, Cause.ADD_DEVICE):
+        company.run({"007": kind})
+        company.now += datetime.timedelta(days=10)
+    company.rows[0] = replace(ANNA, addresses=("berg@example.com",))
+    anna = company.settle().people.by_id["007"]
+    assert anna.list_orders_of(get_open_history(anna)) == list(anna.orders)
+
+
+def test_departure_withdraws_an_order_even_if_the_person_returns(company):
+    company.run({"007": Cause.NEW_DEVICE})
+    anna = company.people.by_id["007"]
+    history = replace(get_open_history(anna), keys=(DeliveredKey("e" * 64, key_owner="007"),))
+    company.people.by_id["007"] = anna.with_delivery(history)
+    assert history_requests.find_needed(company.people.by_id.values()) == {history.token: [["e" * 64]]}
+
+    company.now += datetime.timedelta(days=10)
+    for row in (replace(ANNA, left=PAST), ANNA):
+        company.rows[0] = row
+        company.settle()
+    assert history_requests.find_needed(company.people.by_id.values()) == {history.token: []}
+    anna = company.plan({"007": Cause.ADD_DEVICE}).people["007"].after
+    assert anna.list_orders_of(get_open_history(anna)) == [anna.orders[-1]]
 
 
 def test_leaver_can_only_report_a_lost_device(company):
