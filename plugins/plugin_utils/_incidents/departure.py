@@ -54,7 +54,8 @@ _SPARED_BY_LIST_STEP = (
 _NOT_COVERED = "NOT covered; if this key_owner is the same person"
 _NOT_COVERED_BY_LIST = (
     f"{_NOT_COVERED}, add it to former_owners. If it is a host or now another person's address, run compromise with "
-    "the certificate as keyops_compromised_certificate"
+    "the certificate as keyops_compromised_certificate. First give its item state: absent, if it has one; otherwise "
+    "that run certifies a new key"
 )
 _STILL_ON_HOSTS = "May still be on hosts; give each an item with state: absent, and run provision"
 

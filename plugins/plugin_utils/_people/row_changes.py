@@ -132,8 +132,8 @@ def _warn_of_other_person(person: Person, row: Row) -> str:
         return ""
     return (
         f"{_describe(row)} may be another person than {escape_controls(_format_names(person))}, who had this id, and "
-        "whose keys an order for a device would request. If so, restore the row with a past date in the column left, "
-        "and give the new person a new id"
+        "whose keys an order for a device would request. If so, copy the row with a new id and no former_owners, and "
+        "give this one a past date in the column left"
     )
 
 

@@ -21,7 +21,7 @@ from .._ansible.ansible_internals import (
 )
 from .._ansible.lifecycle_action import LifecycleAction
 from .._ansible.variable_names import KEYS
-from . import inventory_mistakes
+from . import inventory_mistakes, station_lists
 from .inventory_mistakes import Host
 
 
@@ -68,6 +68,9 @@ class InventoryAction(LifecycleAction):
             names = sorted(inventory_hosts, key=lambda name: name not in included)
             warnings += inventory_mistakes.require_variables(run.variables, self._read_hosts(names), is_partial)
         warnings += required_hosts.require(runs_on, run)
+        if station_lists.VARIABLE in variables:
+            targets = iterate_host_variables(required_hosts.list_targets(runs_on, run), self._variables)
+            warnings += station_lists.require_any(self._templar, (written for _name, written, _own in targets))
         if "keyops_exports" in variables:
             for host in self._read_hosts(run.included):
                 inventory_mistakes.check_card_algorithms(host)

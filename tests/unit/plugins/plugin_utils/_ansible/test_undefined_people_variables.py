@@ -11,8 +11,10 @@ import pytest
 from ansible import template
 from ansible.parsing.dataloader import DataLoader
 
+from ansible_collections.keyops.lifecycle.plugins.module_utils._errors import InventoryMistake
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._ansible.ca_inventory import CaInventory
 from ansible_collections.keyops.lifecycle.plugins.plugin_utils._routines.run import Run
+from ansible_collections.keyops.lifecycle.plugins.plugin_utils._validation import station_lists
 
 TEMPLAR = template.Templar(loader=DataLoader())
 trust = getattr(template, "trust_as_template", str)
@@ -56,3 +58,13 @@ def test_only_an_undefined_value_makes_a_variable_count_as_unset():
     run = Mock(play=Mock(templar=TEMPLAR, variables=variables))
     assert Run.find_unset(run, [*variables, "absent"]) == ["undefined"]
     run.warn.assert_called_once()
+
+
+def test_an_order_is_not_dropped_because_every_list_is_undefined():
+    skipped = {"keyops_people": UNDEFINED, "keyops_people_lost_device": ""}
+    ordered = {**skipped, "keyops_people_lost_device": "4"}
+
+    assert station_lists.require_any(TEMPLAR, [ordered, {"keyops_people": "staff.csv"}]) == []
+    assert len(station_lists.require_any(TEMPLAR, [{}, skipped])) == 1
+    with pytest.raises(InventoryMistake, match="keyops_people uses an undefined value"):
+        station_lists.require_any(TEMPLAR, [ordered])

@@ -524,6 +524,19 @@ def test_row_that_keeps_no_address_and_no_word_may_be_another_person(name, addre
     assert ("may be another person" in plan.changes["007"].message) == warns
 
 
+def test_remedy_for_a_row_that_has_passed_to_another_person_is_applied():
+    company = Company(ANNA).settle()
+    successor = Row(ANNA.id, "Dan Eck", ("dan@example.com",))
+    company.rows = [successor]
+    company.run()
+
+    company.rows = [replace(successor, left=PAST), replace(successor, id="9")]
+    plan = company.plan()
+
+    assert not plan.mistakes
+    assert plan.people["007"].after.left and list(list_started(plan)) == ["9"]
+
+
 def test_orders_name_people_by_id_or_address(company):
     names = {Cause.RESEND: ["Anna@Example.com"], Cause.LOST_DEVICE: ["8"]}
     resolved = orders.resolve(names, StaffList(company.rows, [], []), company.people)
