@@ -6,13 +6,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from ...module_utils._formats import paths
 from ...module_utils._formats.names import escape_controls, join_first
 from ...module_utils._protocol.vault_merge import OmittedRow, RestoredRow
 from ...module_utils._remedies import offer
 from .._ledger.merge import Plan
+from .._ledger.merging.diverged_orders import DivergedOrders
 from .._ledger.merging.outcomes import Reason
 from .._ledger.merging.trust import Origin
 from .._log import acceptances
@@ -87,6 +88,28 @@ def list_warnings(plan: Plan, origin: Origin) -> Iterator[str]:
         yield f"this release cannot merge {_name(unknown)}. Keep the copy, and merge it with the release that wrote it"
     if untrusted := plan.list_omitted(Reason.UNTRUSTED):
         yield _explain_distrust(untrusted, plan.incidents, origin)
+
+
+def warn_of_orders(people: Iterable[DivergedOrders]) -> list[str]:
+    """Return a warning for each order of the playbook people that must be repeated, or must not."""
+    warnings = []
+    for person in people:
+        if person.incomplete:
+            warnings.append(
+                f"{person.person_id}: the copy has keys that the order for a lost device has NOT revoked. Run people "
+                f"at once with keyops_people_lost_device={person.person_id} and the same keyops_reason, "
+                f"{person.incomplete.reason!r}"
+            )
+        remedy = "Do not repeat it. If a device still lacks keys, order keyops_people_add_device with a new reason"
+        if person.was_revoking:
+            remedy = "Repeat it nevertheless, because the copy had not finished this person's revocations"
+        for order in person.forgotten:
+            warnings.append(
+                f"{person.person_id}: the order keyops_people_{order.kind.value} with the reason {order.reason!r} is "
+                "only in the copy. A repetition counts as a new order, which also applies to the keys that were "
+                f"delivered since. {remedy}"
+            )
+    return [escape_controls(warning) for warning in warnings]
 
 
 def _warn_of_statements(plan: Plan) -> Iterator[str]:

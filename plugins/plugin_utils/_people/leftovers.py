@@ -128,6 +128,7 @@ def _warn_of_unknown_work(run: PeopleRun) -> None:
     if unknown and not run.observed.people.newer:  # such a note may have these deliveries
         run.warnings.append(
             f"the vault knows no delivery for {join_first(unknown, _MAX_NAMED_DIRECTORIES)} in "
-            f"{run.observed.station['work_directory']}. If it was restored from a backup, merge the newer copy. "
-            "Otherwise delete these directories, and the files and pages that this run does not count"
+            f"{run.observed.station['work_directory']}. If it was restored from a backup, merge the newer copy first. "
+            "If there is none, or this warning remains after the merge, delete these directories, and the files and "
+            "pages that this run does not count"
         )

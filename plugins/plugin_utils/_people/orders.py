@@ -98,11 +98,14 @@ def find_repeated(person: Person, kind: Cause, reason: str, now: datetime.dateti
     return last if is_unfinished and now - times.parse(last.created) < REQUEST_LIFETIME else None
 
 
-def explain_repetition(person: Person, kind: Cause, reason: str, now: datetime.datetime) -> str:
+def explain_repetition(person: Person, kind: Cause, reason: str, now: datetime.datetime, has_left: bool) -> str:
     """Return a warning if an order starts nothing, although the operator may mean a new event; otherwise ""."""
     order = find_repeated(person, kind, reason, now)
     if order is None:
         return ""
+    subject = f"{person.id}: the order {get_variable(kind)} of {order.created[:10]} with the reason {order.reason!r}"
+    if has_left:
+        return f"{subject} delivers nothing, because this person has left"
     is_delivering = any(delivery.is_in_progress for delivery in person.deliveries)
     lacks_keys = not person.left and not person.find_current()
     is_open = order is person.orders[-1] and (is_delivering or lacks_keys or bool(person.revocations))
@@ -112,9 +115,8 @@ def explain_repetition(person: Person, kind: Cause, reason: str, now: datetime.d
         return ""
     state = "is only continued" if is_open else "has already finished"
     return (
-        f"{person.id}: the order {get_variable(kind)} of {order.created[:10]} with the reason {order.reason!r} "
-        f"{state}, so the keys that were delivered since then stay valid. To start another order, give another "
-        "keyops_reason"
+        f"{subject} {state}, so it does not revoke the keys that were delivered since then. To start another order, "
+        "give another keyops_reason"
     )
 
 

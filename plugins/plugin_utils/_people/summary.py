@@ -186,6 +186,13 @@ def _list_repetitions(run: PeopleRun) -> Iterator[str]:
     for person, delivery in run.list_deliveries():
         if delivery.is_history and delivery.is_in_progress:
             order = [order for order in person.orders if order.kind in FOR_DEVICES][-1]
+            if not run.plan.people[person.normalized_id].is_served:
+                command = _format_repetition(run, {order.kind: [person.id]}, order.reason)
+                yield (
+                    f"{person.id} gets no old keys without a valid row that has an address of the firm. Record their "
+                    f"departure, or once a list has such a row, run: {command}"
+                )
+                continue
             ids_by_reason.setdefault(order.reason, {}).setdefault(order.kind, []).append(person.id)
             if not delivery.keys:
                 unrequested.add(order.reason)

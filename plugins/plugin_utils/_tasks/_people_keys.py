@@ -309,8 +309,12 @@ def _require_safe_delivery(task: _Task, settings: Settings) -> None:
 
 def _warn_of_repeated_orders(people_run: PeopleRun) -> None:
     for person_id, kind in people_run.wanted.orders.items():
-        person = people_run.observed.people.by_id.get(person_id)
-        warning = person and orders.explain_repetition(person, kind, people_run.wanted.reason, people_run.observed.now)
+        planned = people_run.plan.people.get(person_id)
+        if planned is None:
+            continue
+        observed = people_run.observed
+        has_left = bool(planned.after.left) or (person_id in observed.people.departed and not planned.is_served)
+        warning = orders.explain_repetition(planned.before, kind, people_run.wanted.reason, observed.now, has_left)
         if warning:
             people_run.warnings.append(warning)
             people_run.progress["instructions"].append(warning)
@@ -335,15 +339,15 @@ def _report_plan(people_run: PeopleRun) -> None:
         people_run.warnings.append(f"keyops_people_confirm: no row has the id {join_first(unknown, _MAX_NAMED_PEOPLE)}")
     if plan.vanished:
         people_run.warnings.append(
-            f"the list no longer has {join_first(plan.vanished, len(plan.vanished))}. Their certificates stay valid, "
-            "and are not renewed. For a departure, restore the row with a date in the column left"
+            f"the list no longer has {join_first(plan.vanished, len(plan.vanished))}. That alone revokes nothing, "
+            "but they get no more keys. For a departure, restore the row with a date in the column left"
         )
     present = plan.people.keys() - people_run.observed.people.departed
     outsiders = [person_id for person_id in people_run.wanted.staff.outsiders if normalize(person_id) in present]
     if outsiders:
         people_run.warnings.append(
-            f"{join_first(outsiders, len(outsiders))}: no address is in {mail_domains.VARIABLE}. Their certificates "
-            "stay valid, and are not renewed. Correct the address or the domains, or give the row a departure"
+            f"{join_first(outsiders, len(outsiders))}: no address is in {mail_domains.VARIABLE}. That alone revokes "
+            "nothing, but they get no more keys. Correct the address or the domains, or give the row a departure"
         )
     for path in people_run.observed.people.damaged:
         if path in people_run.observed.people.newer:

@@ -28,7 +28,7 @@ from .._archive import key_summary
 from .._copies import merge_report
 from .._ledger import destroyed_archives, lost_bans, merge, records, standing
 from .._ledger.kinds import Merge
-from .._ledger.merging import archive_rules, trust
+from .._ledger.merging import archive_rules, diverged_orders, trust
 from .._ledger.merging.comparison import Comparison
 from .._ledger.merging.outcomes import Reason
 from .._log import acceptances, event_log, known_heads
@@ -183,6 +183,7 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault, reasons: Ma
     for key_id, decision_id in decision_ids.items():
         key_states[key_id] = f"marked as destroyed by decision {decision_id}"
     warnings = [*merge_report.list_warnings(plan, origin), *_warn_of_revived_keys(task.vault, decision_ids)]
+    order_warnings = merge_report.warn_of_orders(diverged_orders.find(both, plan.list_omitted(Reason.SUPERSEDED)))
 
     if plan.restored and not task.check_mode:  # 3
         detail = _build_event_detail(copy, agents, counts_by_agent)
@@ -207,8 +208,8 @@ def _merge_copy(task: ControllerTask[protocol.Options], copy: Vault, reasons: Ma
         "not_restored": merge_report.list_omitted(plan),
         "rejected": plan.list_omitted(Reason.REJECTED),
         "left": merge_report.list_remaining_steps(plan),
-        "summary": summary,
-        "warnings": warnings + alarms,
+        "summary": summary + order_warnings,
+        "warnings": warnings + order_warnings + alarms,
     }
 
 

@@ -117,12 +117,63 @@ def test_a_lost_device_includes_the_keys_that_a_merge_has_brought_back(staff_sit
     staff_site.clock.advance(days=1)
     order = staff_site.order(person, "lost_device")
     assert staff_site.run(**(order if is_repeated else {})).succeeded
-    assert run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found").succeeded
+    merged = run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found")
+    assert merged.succeeded
+    assert (f"at once with keyops_people_lost_device={person.id}" in merged.screen) == is_repeated
 
     outcome = run(staff_site, "people", **order)
 
     assert outcome.succeeded, outcome.message
     assert list_revoked(staff_site, person) == [True, True]
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("has_diverged", [True, False])
+def test_a_merge_names_the_order_that_it_cannot_restore(staff_site, tmp_path, has_diverged):
+    simulation = staff_site.simulation
+    person = staff_site.supply()
+    backups.back_up(simulation, None)
+    order = staff_site.order(person, "lost_device")
+    assert staff_site.run(**order).succeeded
+    staff_site.take(person)
+    newer = shutil.copy(simulation.world.vault_path, tmp_path / "newer.db")
+    backups.restore_vault(simulation, simulation.notes["backups"][0])
+    assert run(staff_site, "merge", keyops_accept_rollback="disk failure").succeeded
+    staff_site.clock.advance(days=1)
+    if has_diverged:
+        assert staff_site.run().succeeded
+
+    merged = run(staff_site, "merge", keyops_vault_copy=str(newer), keyops_accept_rollback="found")
+
+    assert (f"{order['keyops_reason']!r} is only in the copy" in merged.screen) == has_diverged
+    assert ("Do not repeat it" in merged.screen) == has_diverged
+    screen = staff_site.run().screen
+    assert ("remains after the merge, delete" in screen) == has_diverged
+    for directory in staff_site.staff.work_directory.iterdir():
+        if directory.name in screen:
+            shutil.rmtree(directory)
+    outcome = staff_site.run(**staff_site.order(person, "add_device"))
+    assert outcome.succeeded, outcome.message
+    assert "knows no delivery" not in outcome.screen
+    assert not any(map(staff_site.is_revoked, staff_site.list_keys(staff_site.list_parcels(person)[1])))
+
+
+def test_an_order_says_that_it_waits_for_a_row_or_that_the_person_has_left(staff_site):
+    person = staff_site.supply()
+    person.is_listed = False
+    order = staff_site.order(person, "lost_device")
+
+    screen = staff_site.run(**order).screen
+    assert f"{person.id} gets no old keys without a valid row" in screen
+    assert "stay valid" not in screen
+
+    person.is_listed = True
+    assert "Request ID" in staff_site.run(**order).screen
+
+    person.left = PAST
+    screen = staff_site.run(**order).screen
+    assert "delivers nothing, because this person has left" in screen
+    assert "gets no old keys" not in screen
 
 
 def test_a_forged_note_ends_no_key_of_a_server_or_a_colleague(staff_site):

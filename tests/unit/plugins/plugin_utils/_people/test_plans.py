@@ -787,7 +787,8 @@ def test_lost_device_also_ends_keys_from_before_the_list(company):
 def test_old_unfinished_order_is_named_when_its_reason_recurs(company, days, is_named):
     company.run({"007": Cause.LOST_DEVICE})
     later = company.now + datetime.timedelta(days=days)
-    warning = orders.explain_repetition(company.people.by_id["007"], Cause.LOST_DEVICE, "ticket 1", later)
+    person = company.people.by_id["007"]
+    warning = orders.explain_repetition(person, Cause.LOST_DEVICE, "ticket 1", later, has_left=False)
     assert ("of 2030-01-01" in warning) == is_named
 
 
