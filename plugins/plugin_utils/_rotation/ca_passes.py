@@ -49,12 +49,13 @@ def defer(state: RotationState, peers: Peers, only_finished: bool = False) -> No
 
 def end_task(state: RotationState) -> None:
     """Announce the host's own CAs. In the first pass, also note the keys that depend on a CA's host."""
+    for key in state.planned.values():  # an incident has no passes, but also asks the CAs for their CRLs
+        _announce_overdue_renewal(state, key)
     if not _has_passes(state):
         return
     dependants = state.progress.dependants
     for key in state.planned.values():
         _announce(state.host.name, key)
-        _announce_overdue_renewal(state, key)
         if key.inspected.options.is_ca and key.row["key_id"] in state.progress.fresh_key_ids:
             new_ca_keys.add(str(key.row["key_id"]))
         ca = _get_ca(state, key)
