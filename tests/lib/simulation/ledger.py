@@ -395,9 +395,22 @@ class Ledger:
             key.has_messages |= not key.signs
         if self._world.staff.has_private_ca and not parcel.is_history:
             for certificate in parcel.list_certificates():
-                issuers = parcel.list_certificates(self.find_issuer(certificate).key_id)
+                issuers = self._list_issuer_certificates(parcel, certificate)
                 chain = [link.public_bytes(serialization.Encoding.PEM) for link in (certificate, *issuers)]
                 self.people_chains[certificate.serial_number] = b"".join(chain)
+
+    def _list_issuer_certificates(self, parcel: Parcel, certificate: x509.Certificate) -> list[x509.Certificate]:
+        """Return the certificates of the CA that has issued one in a file.
+
+        The file must supply them for a key's current certificate. It leaves out the CA of an older one if no trusted
+        root vouches for that CA, but the person could still find it elsewhere.
+        """
+        issuer = self.find_issuer(certificate)
+        packed = parcel.list_certificates(issuer.key_id)
+        current = parcel.list_certificates(pki.compute_key_id(certificate.public_key()))[0]
+        if packed or certificate == current:
+            return packed
+        return [known for known in issuer.certificates.values() if known.subject == certificate.issuer]
 
     def _read_mesh_revocations(self, files: dict[str, bytes]) -> dict[int, datetime.datetime]:
         hosts = self._world.mesh.hosts if self._world.mesh else ()
