@@ -30,10 +30,18 @@ def read(der: bytes) -> frozenset[str]:
             for extension in certificate.extensions:
                 if isinstance(extension.value, x509.SubjectAlternativeName):
                     names += [str(name.value) for name in extension.value]
-            names = names or [certificate.subject.rfc4514_string()]
+            names = names or [_name_subject(certificate.subject)]
     except FormatError:
         return frozenset()
     return frozenset(name.lower() for name in names)
+
+
+def _name_subject(subject: x509.Name) -> str:
+    """Return a subject as text. A lone common name has no prefix, so that it equals the same alternative name."""
+    common_names = subject.get_attributes_for_oid(x509.OID_COMMON_NAME)
+    if common_names and len(subject) == 1:
+        return str(common_names[0].value)
+    return subject.rfc4514_string()
 
 
 def are_different(first: Set[str], second: Set[str]) -> bool:
