@@ -37,6 +37,9 @@ from . import outbox, replies
 from .excerpts import DueLetters, add_due_letter
 from .replies import Reply
 
+#: The only line for a request that needs no more letters.
+APPROVED = "Enough agents have approved."
+
 
 @dataclass(frozen=True)
 class Dispatch:
@@ -85,7 +88,7 @@ class RequestLetters:
             return Dispatch(lines=[remedy], warnings=[f"the letters were not written: {error}"])
 
         if not rows:
-            return Dispatch(lines=["Enough agents have approved."])
+            return Dispatch(lines=[APPROVED])
         files = [(row["agent"], row["files"]) for row in rows]
         return Dispatch(changed, _describe_sending(files, self.directory, self.check_mode))
 

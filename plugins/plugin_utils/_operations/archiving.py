@@ -133,6 +133,12 @@ def require_usable(host: ManagedHost, settings: RecoveryGroupOptions) -> None:
     read_groups(settings)
 
 
+def require_allowed_groups(host: ManagedHost, settings: RecoveryGroupOptions, usage: str) -> None:
+    """Raise PolicyRefused if the policy forbids these recovery groups for a key of this usage."""
+    groups, _recipients, layer_warnings = read_groups(settings)
+    _check_policy(host, settings, [usage], groups, layer_warnings)
+
+
 def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.FactsRow] | None = None) -> Archived:
     """Have the host seal its eligible keys, and store them in the vault.
 
@@ -162,7 +168,8 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
 
     with host.log.refusals_recorded("archive", []):
         if not job.owners:  # an import declares no usages
-            _check_policy(job, [item["usage"] for item in (*job.items, *job.patterns)], groups, layer_warnings)
+            declared_usages = [item["usage"] for item in (*job.items, *job.patterns)]
+            _check_policy(host, settings, declared_usages, groups, layer_warnings)
         reply = facts
         if reply is None:
             kept = [
@@ -184,7 +191,7 @@ def archive(job: Archiving, facts: HostReply[protocol.FactsReply, protocol.Facts
             reply = replace(reply, results=_presume_new_keys(job.items, reply.results, job.new_keys))
         refuse_agent_keys(reply.results, groups, recipients)
         usages = [row["usage"] for row in reply.results if not row.get("refusal")]
-        policy_warnings = _check_policy(job, usages, groups, layer_warnings)
+        policy_warnings = _check_policy(host, settings, usages, groups, layer_warnings)
 
     job, rows = _add_further_keys(job, reply.results, reply.relay.get("identities", ()))
     declared_count = len(rows)
@@ -598,7 +605,8 @@ def _build_policy_check(
 
 
 def _check_policy(
-    job: Archiving,
+    host: ManagedHost,
+    settings: RecoveryGroupOptions,
     usages: list[str | None],
     groups: tuple[RecoveryGroup, ...],
     layer_warnings: list[str],
@@ -609,13 +617,13 @@ def _check_policy(
         usages: The usage of each key, or None if it is unknown.
         layer_warnings: The warnings about secret shares that cannot get post-quantum encryption.
     """
-    if job.host.policy is None:
+    if host.policy is None:
         return []
     # Imported here, which saves a play without a policy about 50 ms per run.
     from .._policy import policy_enforcement
 
-    options = job.settings["recovery_groups"] or []
-    return policy_enforcement.check_recovery_groups(job.host.policy, options, usages, groups, layer_warnings)
+    options = settings["recovery_groups"] or []
+    return policy_enforcement.check_recovery_groups(host.policy, options, usages, groups, layer_warnings)
 
 
 def refuse_agent_keys(

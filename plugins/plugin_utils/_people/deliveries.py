@@ -8,11 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ...module_utils._errors import IssuerRefused
+from ...module_utils._algorithms import SIGNING
+from ...module_utils._errors import IssuerRefused, PolicyRefused
 from ...module_utils._protocol import _people_keys as protocol
 from ...module_utils._protocol.common import ErrorRow
 from .._ledger.owner_spellings import normalize
 from .._ledger.person import FOR_DEVICES, Delivery, Person, Stage
+from .._operations import archiving
 from .._provisioning import first_certificates
 from . import issuer_warnings, new_keys, packing, summary
 from .histories import Histories
@@ -107,11 +109,16 @@ def predict(run: PeopleRun) -> list[protocol.HistoryRequest]:
 
 
 def _find_policy_refusals(run: PeopleRun) -> dict[str, ErrorRow]:
-    """Return, by entry, why the policy would refuse the key of its CA."""
+    """Return, by entry, why the policy would refuse its recovery groups or the key of its CA."""
     refusals = {}
     for name, entry in run.settings.entries.items():
         issuer = entry.options.get("issuer", run.settings.issuer)
         refusal = first_certificates.find_policy_refusal(issuer, run.host.policy, run.host.playbook_dir)
+        if entry.usage not in SIGNING:
+            try:
+                archiving.require_allowed_groups(run.host, run.settings.archiving, entry.usage)
+            except PolicyRefused as error:
+                refusal = {"class": PolicyRefused.__name__, "message": f"{name}: {error}"}
         if refusal:
             refusals[name] = refusal
     return refusals

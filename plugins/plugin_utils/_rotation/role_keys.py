@@ -32,8 +32,10 @@ def warn_of_missing(state: RotationState, key: str) -> None:
 
 
 def skip_uncertified(state: RotationState) -> None:
-    """Warn of each role's key that would get its first certificate, and stop it."""
-    for planned in state.select(NextStep.CERTIFY):
+    """Warn of each role's key that would get its first certificate, and stop it. A banned key is still replaced."""
+    for planned in state.select(NextStep.CERTIFY, NextStep.DISCARD, NextStep.PREPARE):
+        if planned.plan.is_banned:
+            continue
         item = state.items.get_declaration(planned.key)
         if item.role and state.items.can_renew(planned.key) and _find_certificate(state, planned) is None:
             state.warnings.append(role_names.explain_missing(state.host.name, item, "certificate"))

@@ -17,6 +17,7 @@ from .._ansible.module_calls import CallResult
 from .._ansible.variable_scope import VariableScope
 from .._errands import calls
 from .._ledger.history_requests import Needed
+from .._letters.request_letters import APPROVED
 from .._tasks.key_recovery import withdraw_history_letters, write_joint_letters
 from .run import Run, Stopped, require_success
 
@@ -50,7 +51,9 @@ def request_or_recover(run: Run, histories: Sequence[HistoryRequest]) -> list[Hi
         request = run.call(calls.REQUEST, options, "restorer", {**requester, **letters_dir})
         request_id = request.values.get("request_id")
         recovery = None
-        if request_id and not request.changed and not request.failure:
+        # A merge restores approvals without their request, so one that was just stored may already have them.
+        may_be_approved = not request.changed or APPROVED in request.values.get("letter_lines", ())
+        if request_id and may_be_approved and not request.failure:
             recovery = run.call(calls.RECOVER, _describe_recovery(request_id, history), "restorer", letters_dir)
         results.append(_build_result(history, request, recovery))
 
