@@ -114,7 +114,7 @@ def _find_policy_refusals(run: PeopleRun) -> dict[str, ErrorRow]:
     for name, entry in run.settings.entries.items():
         issuer = entry.options.get("issuer", run.settings.issuer)
         refusal = first_certificates.find_policy_refusal(issuer, run.host.policy, run.host.playbook_dir)
-        if entry.usage not in SIGNING:
+        if run.host.policy is not None and entry.usage not in SIGNING:
             try:
                 archiving.require_allowed_groups(run.host, run.settings.archiving, entry.usage)
             except PolicyRefused as error:

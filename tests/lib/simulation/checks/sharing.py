@@ -127,16 +127,8 @@ def _has_different_names(step: Transition, copies: list[Copy]) -> bool:
         for item in copy.host.list_present_items().values():
             if item["key"] == copy.path and item.get("certificate") in step.after.files:
                 certificate = x509.load_pem_x509_certificate(step.after.files[item["certificate"]])
-                names.append(_read_names(certificate))
+                names.append(_read_addresses(certificate) or {certificate.subject.rfc4514_string()})
     return any(first.isdisjoint(second) for first, second in combinations(names, 2))
-
-
-def _read_names(certificate: x509.Certificate) -> set[str]:
-    """Return the alternative names of all types, or else the subject (docs/reference/rotation.md, Cloned hosts)."""
-    for extension in certificate.extensions:
-        if isinstance(extension.value, x509.SubjectAlternativeName):
-            return {str(name.value) for name in extension.value}
-    return {certificate.subject.rfc4514_string()}
 
 
 def _is_declared(copy: Copy) -> bool:
