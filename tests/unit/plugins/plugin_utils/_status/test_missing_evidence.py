@@ -68,7 +68,7 @@ def _deliver(site: Site, *exports: dict) -> str:
 # --- It is banned
 
 
-def test_the_ban_of_one_key_does_not_end_the_ca_beside_it(site):
+def test_a_retirement_destroys_neither_a_banned_ca_nor_another(site):
     stolen = _add_key(site, "stolen", **CA)
     other = _add_key(site, "other", **CA)
     site.compromise(key_ids=[stolen])
@@ -78,7 +78,7 @@ def test_the_ban_of_one_key_does_not_end_the_ca_beside_it(site):
         rows.append({"key": item["key"], "old": [old]})
     retirement = {"results": rows, "hosts": [site.host.name]}
     site.host.run("private_key", keys=retired_keys(rows, site.keys), _retirement=retirement)
-    assert (site.has(stolen), site.has(other)) == (False, True)
+    assert site.has(stolen) and site.has(other)
 
 
 # --- The operator has asked
