@@ -11,6 +11,19 @@ private_names:
 
 # By release, the tests and scenarios that must fail, because they expect a wrong result or allow no addition.
 differences:
+  "19c5962":
+    - test: "tests/unit/roles/test_schedule_duty.py::test_check_vault_gets_the_duty[keyops.lifecycle.rotate-variables0-archiver]"
+      fails_with: "__keyops_scheduled"
+      adds: The runner passes its time limit in a private variable.
+    - test: "tests/unit/roles/test_schedule_duty.py::test_check_vault_gets_the_duty[keyops.lifecycle.people-variables1-archiver]"
+      fails_with: "__keyops_scheduled"
+      adds: The runner passes its time limit in a private variable.
+    - test: "tests/unit/roles/test_schedule_duty.py::test_check_vault_gets_the_duty[keyops.lifecycle.audit-variables2-auditor]"
+      fails_with: "__keyops_scheduled"
+      adds: The runner passes its time limit in a private variable.
+    - test: "tests/unit/roles/test_schedule_duty.py::test_check_vault_gets_the_duty[/srv/own.yml-variables3-auditor]"
+      fails_with: "__keyops_scheduled"
+      adds: The runner passes its time limit in a private variable.
   "6be15c1":
     - test: "tests/unit/roles/test_audit_folder.py::test_beside_a_folder_of_inventories"
       fails_with: "'junit.xml'"
