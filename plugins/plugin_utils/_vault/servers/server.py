@@ -326,7 +326,8 @@ class Server:
                 raise VaultFull("the vault server's disk is full; free some space there and run again, nothing is lost")
             if network_error and previous_response.status and time.monotonic() > deadline:
                 # The deadline has cut this attempt short, so the cause is in the previous one.
-                response, network_error = previous_response, None
+                response = previous_response
+                network_error = None
             is_out_of_time = time.monotonic() + pause > deadline
             if response.status == 429:
                 self._outage.end()
